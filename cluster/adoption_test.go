@@ -30,7 +30,9 @@ func TestNewDirectoryAdoptsExistingGroupsBeforeCreatingAny(t *testing.T) {
 	for name, hold := range map[string]bool{"version 1": true, "version 2": false} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.HoldVersion = hold })
+				r := newEmptyRig(t, slowBeats)
+				r.holds = hold
+				r.join(3)
 				id := r.createWith("acme", 7)
 				r.loseDirectory("n1", "n2", "n3")
 				require.NoError(t, r.up["n1"].pilot.Bootstrap(r.minute()))

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -25,8 +24,6 @@ import (
 // loads a saved copy from a journal on disk, or fetches one from another process. Readers see that copy until the
 // member catches up.
 type localCopy struct {
-	bridge.VersionHold
-
 	// writing is a mutex that serializes changes of the state. It is held until the change is written to disk and the
 	// watch callbacks have returned.
 	writing chan struct{}
@@ -37,9 +34,6 @@ type localCopy struct {
 	current atomic.Bool
 	// version is the format version of the cluster's directory, as of the last applied entry.
 	version atomic.Uint32
-	// keysMayExpire is true while all processes advertise that they support expiring idempotency keys; see
-	// [expiringKeysLabel].
-	keysMayExpire atomic.Bool
 
 	mu      sync.RWMutex
 	applied *directory.State
@@ -283,10 +277,7 @@ func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
 }
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
-func (d *localCopy) OnConfiguration(c raft.Configuration) {
-	d.version.Store(c.Version)
-	d.keysMayExpire.Store(allUnderstandExpiringKeys(&c))
-}
+func (d *localCopy) OnConfiguration(c raft.Configuration) { d.version.Store(c.Version) }
 
 // Snapshot implements [fsm.StateMachine].
 func (d *localCopy) Snapshot() (fsm.Saver, error) { return imageSaver{d.applied.Image()}, nil }

@@ -169,7 +169,7 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		}
 		return groupAnswer{reply: []byte(waiting)}, nil
 	}
-	// Skip the shutdown entry if the group can't produce events, or if a replica may be too old to understand it. The
+	// Skip the shutdown entry if the group can't produce events, or if the directory can't record the shutdown. The
 	// group still shuts down once the cluster's directory records its deletion.
 	if !mayDeliver || !c.upgraded() {
 		return groupAnswer{}, nil

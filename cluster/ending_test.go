@@ -190,7 +190,7 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 func TestRetryAfterALostAnswerDoesNotReachOrDenyARecreatedGroup(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
-		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.HoldVersion = true })
+		r := newRigInFormat1(t)
 		leader := r.member("n1", r.createWith("acme", 7)).Status().Leader.ID
 		c := r.up["n1"]
 		if leader == "n1" {

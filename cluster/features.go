@@ -10,11 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// expiringKeysLabel advertises that a process supports typed.ExpiringKey.
-//
-// No group may use such keys until all processes have the label. An older process could not run the group's replicas,
-// and would drop the expiry when it forwards a request. Unlike a new format version, a label lets clusters that never
-// use these keys roll back to an older release.
+// expiringKeysLabel advertises that a process supports typed.ExpiringKey. Only release 15 needs the label: it leaves out
+// the expiry of each key unless all processes have it.
 const expiringKeysLabel = "jraft/expiring-keys"
 
 // withFeatures returns labels plus [expiringKeysLabel], which advertises support for expiring idempotency keys. It
@@ -27,15 +24,6 @@ func withFeatures(id raft.PeerID, labels map[string]string) map[string]string {
 	}
 	return more
 }
-
-func allUnderstandExpiringKeys(conf *raft.Configuration) bool {
-	return !slices.ContainsFunc(conf.Members(), func(p raft.Peer) bool {
-		return conf.Description(p.ID).Labels[expiringKeysLabel] == ""
-	})
-}
-
-// KeysMayExpire implements bridge.Router.
-func (r *route) KeysMayExpire() bool { return r.c.dir.keysMayExpire.Load() }
 
 // feedsLabel marks a process whose application sends events to external receivers. The label is in the cluster's
 // directory, so it outlives the process for as long as a group may have a replica there.

@@ -52,10 +52,8 @@ type Options struct {
 	// label.
 	Labels map[string]string
 
-	// HoldVersion keeps the cluster's directory in its current data format, so that you can roll back to the previous
-	// release of this library. Lowering node.Options.Version in Configure has the same effect. Features that need the
-	// new format are unavailable while any process sets HoldVersion; see
-	// https://github.com/jraft-go/jraft/blob/main/docs/CLUSTER_OPERATIONS.md#roll-back.
+	// HoldVersion keeps the cluster's directory in a data format that the previous release of this library reads, so that
+	// you can roll back to it. Both releases have the same format at present, so the option changes nothing.
 	HoldVersion bool
 	// KeepSlowLeader sets [node.Options].KeepSlowLeader for all groups, including the directory group.
 	KeepSlowLeader bool

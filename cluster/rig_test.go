@@ -50,16 +50,29 @@ type rig struct {
 	dirs   map[raft.PeerID]string
 	up     map[raft.PeerID]*Cluster
 	disk   folderDisk
+	// holds makes the processes that start from now on keep the directory in format 1.
+	holds bool
 }
 
 // newRig starts n processes, and returns when all have joined.
 func newRig(t *testing.T, n int, adjust ...func(*node.HostOptions, *Options)) *rig {
+	r := newEmptyRig(t, adjust...)
+	r.join(n)
+	return r
+}
+
+func newEmptyRig(t *testing.T, adjust ...func(*node.HostOptions, *Options)) *rig {
 	r := &rig{
 		t: t, net: transport.NewNetwork(1), adjust: adjust,
 		dirs: map[raft.PeerID]string{}, up: map[raft.PeerID]*Cluster{},
 	}
 	t.TempDir() // so that the directories are removed after the processes have stopped
 	t.Cleanup(func() { r.stop(r.ids()...) })
+	return r
+}
+
+// join starts the first n processes, and returns when all have joined.
+func (r *rig) join(n int) {
 	for i := range n {
 		r.start(raft.PeerID(fmt.Sprint("n", i+1)))
 	}
@@ -69,12 +82,11 @@ func newRig(t *testing.T, n int, adjust ...func(*node.HostOptions, *Options)) *r
 		})
 	})
 	// The version rises only while all processes answer, and a test may kill one at once.
-	if !slices.ContainsFunc(r.ids(), func(id raft.PeerID) bool { return r.up[id].opts.HoldVersion }) {
+	if !r.holds {
 		r.eventually("the directory has its version", func() bool {
 			return !slices.ContainsFunc(r.ids(), func(id raft.PeerID) bool { return !r.up[id].upgraded() })
 		})
 	}
-	return r
 }
 
 func rigAddr(id raft.PeerID) string { return string(id) + ":1" }
@@ -104,6 +116,9 @@ func (r *rig) start(id raft.PeerID) *Cluster {
 	}
 	if h.Transport == nil {
 		h.Transport = r.net.Transport(rigAddr(id))
+	}
+	if r.holds {
+		h.Transport = withholding{h.Transport}
 	}
 	c, err := Start(r.t.Context(), h, cmp.Or(r.app, tallyApp), o)
 	require.NoError(r.t, err)

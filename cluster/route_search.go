@@ -96,7 +96,7 @@ func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 		// Wait only briefly for the local replica. If it lags, asking the leader is quicker.
 		attempt.followers, attempt.patience = true, call.patience/ownShare
 	case to != s.self:
-		attempt.once = len(call.unless) > 0 && len(call.shape) > 0
+		attempt.once = len(call.unless) > 0
 	}
 	return attempt
 }

@@ -17,13 +17,10 @@ import (
 // These operation codes are the first byte of an encoded groupCall. See docs/internals/FORMAT.md.
 const (
 	opApply = 1
-	opQuery = 2
-	// opShaped is a query that also carries the caller's definition of the query, so that the replica can check
-	// compatibility.
-	opShaped = 3
+	opQuery = 3
 )
 
-// These bits encode the boolean fields of a groupCall. Only opShaped requests carry them. Unknown bits are ignored.
+// These bits encode the boolean fields of a groupCall. Only queries carry them. Unknown bits are ignored.
 const (
 	flagFollowers = 1 << 0
 	flagPoll      = 1 << 1
@@ -54,7 +51,7 @@ type groupCall struct {
 	unless []byte
 	// shape describes the caller's definition of the query, so that the replica can check that its own is compatible.
 	shape []byte
-	// followers allows a follower to serve the query. The boolean fields are sent only if groupCall.shape is set.
+	// followers allows a follower to serve the query.
 	followers bool
 	// poll is true if the call is a long poll for events, rather than an ordinary query.
 	poll bool
@@ -102,23 +99,20 @@ func (call *groupCall) encode() []byte {
 		b = binary.AppendUvarint(b, uint64(call.command.Version))
 		return append(b, call.body...)
 	}
-	if len(call.shape) > 0 {
-		var flags byte
-		if call.followers {
-			flags |= flagFollowers
-		}
-		if call.poll {
-			flags |= flagPoll
-		}
-		if call.once {
-			flags |= flagOnce
-		}
-		if call.await {
-			flags |= flagAwait
-		}
-		b[0] = opShaped
-		b = append(rpc.AppendBytes(b, call.shape), flags)
+	var flags byte
+	if call.followers {
+		flags |= flagFollowers
 	}
+	if call.poll {
+		flags |= flagPoll
+	}
+	if call.once {
+		flags |= flagOnce
+	}
+	if call.await {
+		flags |= flagAwait
+	}
+	b = append(rpc.AppendBytes(b, call.shape), flags)
 	b = append(rpc.AppendBytes(b, call.name), call.read.Mode)
 	b = binary.AppendUvarint(b, uint64(call.read.AtLeast))
 	b = binary.AppendUvarint(b, uint64(call.read.MaxStale))
@@ -135,16 +129,11 @@ func decodeCall(b []byte) (groupCall, error) {
 	case opApply:
 		call.command.ExpectTerm = raft.Term(r.Number())
 		call.command.Version = uint32(min(r.Number(), math.MaxUint32))
-	case opShaped:
-		call.op, call.shape = opQuery, r.Bytes()
+	case opQuery:
+		call.shape = r.Bytes()
 		flags := r.Byte()
 		call.followers, call.poll = flags&flagFollowers != 0, flags&flagPoll != 0
 		call.once, call.await = flags&flagOnce != 0, flags&flagAwait != 0
-		if len(call.shape) == 0 {
-			return call, fmt.Errorf("%w: a query lacks its shape", raft.ErrCorrupt)
-		}
-		fallthrough
-	case opQuery:
 		call.name = string(r.Bytes())
 		call.read = bridge.Read{Mode: r.Byte(), AtLeast: raft.Index(r.Number()), MaxStale: duration()}
 		call.patience, call.unless = duration(), r.Bytes()

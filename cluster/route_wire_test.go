@@ -16,9 +16,6 @@ var (
 	goldenCalls = map[string]groupCall{
 		"routed-apply": {op: opApply, group: "acme.abcdef-1", body: []byte("command"),
 			command: bridge.Command{ExpectTerm: 300, Version: 2}},
-		"routed-query": {op: opQuery, group: "acme.abcdef-1", body: []byte("argument"), name: "sum",
-			read:     bridge.Read{Mode: 1, AtLeast: 7, MaxStale: time.Second},
-			patience: time.Minute, unless: []byte("hash")},
 		"routed-shaped-query": {op: opQuery, group: "acme.abcdef-1", body: []byte("argument"),
 			name: "sum", patience: time.Minute, unless: []byte("hash"), shape: []byte("shape"),
 			followers: true},

@@ -1,14 +1,14 @@
 package cluster
 
 import (
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -16,54 +16,58 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-func TestOneProcessHoldsTheDirectorysVersion(t *testing.T) {
+// withholding keeps the directory in format 1, as a process of release 15 does with --hold-version.
+type withholding struct{ transport.Transport }
+
+func (w withholding) Send(addr string, msgs []raft.Message) {
+	msgs = slices.Clone(msgs)
+	for i, m := range msgs {
+		if report, ok := m.Body.(*message.Report); ok && m.Group == directory.GroupID {
+			held := *report
+			held.Withheld = held.Version
+			msgs[i].Body = &held
+		}
+	}
+	w.Transport.Send(addr, msgs)
+}
+
+// newRigInFormat1 starts three processes, which keep the directory in format 1 unless they start with r.holds unset.
+func newRigInFormat1(t *testing.T) *rig {
+	r := newEmptyRig(t, slowBeats)
+	r.holds = true
+	r.join(3)
+	return r
+}
+
+func TestDirectoryHasFormat1WhileRelease15HoldsIt(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
-		holds := map[raft.PeerID]bool{"n3": true}
-		r := newRig(t, 3, slowBeats, func(h *node.HostOptions, o *Options) {
-			o.HoldVersion = holds[h.ID]
-		})
-		restart := func() { r.stop("n3"); r.start("n3"); r.awaitRegistered("n3") }
+		r := newRigInFormat1(t)
 		r.createWith("acme", 1)
 		require.NoError(t, r.up["n1"].Delete(r.minute(), "acme"))
 		r.createWith("acme", 7)
-		restart()
 		time.Sleep(10 * time.Second)
 		require.False(t, r.leader().upgraded())
 		require.Regexp(t, `^JRDIR \w+ 1 `, string(r.state("n1").Image().Encode()))
 
-		holds["n3"] = false
-		restart()
+		r.holds = false
+		for _, id := range r.ids() {
+			r.stop(id)
+			r.start(id)
+			r.awaitRegistered(id)
+		}
 		r.eventually("the version has risen", r.up["n1"].upgraded)
-
-		holds["n3"] = true // too late, but that stops nothing
-		restart()
 		require.NoError(t, r.up["n3"].Delete(r.minute(), "acme"))
 	})
 }
 
-func TestHoldingTheApplicationsVersionHoldsTheDirectorys(t *testing.T) {
+func TestHoldVersionLeavesAllFeaturesOn(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
-		app, dir := typed.New[tally](), t.TempDir()
-		typed.Command(app, "new", func(*tally, raft.Entry, int) (int, error) { return 0, nil },
-			typed.Since(1))
-		rises := func(o Options) bool {
-			tr := transport.NewNetwork(1).Transport("n1:1")
-			defer tr.Close()
-			o.Seeds, o.Admit, o.Replicas = []string{"n1:1"}, autopilot.AdmitAll, 1
-			c, err := Start(t.Context(), node.HostOptions{
-				ID: "n1", Dir: dir, Transport: tr, Logger: slog.New(slog.DiscardHandler),
-			}, app, o)
-			require.NoError(t, err)
-			defer c.Stop(t.Context())
-			require.NoError(t, c.Create(t.Context(), "acme"))
-			time.Sleep(10 * time.Second)
-			return c.upgraded()
-		}
-		lower := func(_ string, o *node.Options) { o.Version = 0 }
-		require.False(t, rises(Options{HoldVersion: true, Configure: lower}))
-		require.False(t, rises(Options{Configure: lower}))
-		require.True(t, rises(Options{}))
+		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.HoldVersion = true })
+		require.True(t, r.leader().upgraded())
+		conf := r.leader().pilot.Node().Status().Configuration
+		require.Equal(t, "1", conf.Description("n3").Labels[expiringKeysLabel], "release 15 looks for the label")
 	})
 }
 

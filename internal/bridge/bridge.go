@@ -62,6 +62,4 @@ type Router[R any] interface {
 	StateMachine() fsm.StateMachine
 	// Query runs q on one of the group's replicas, and returns the encoded reply.
 	Query(ctx context.Context, q Query[R]) ([]byte, error)
-	// KeysMayExpire reports whether all processes understand typed.ExpiringKey.
-	KeysMayExpire() bool
 }

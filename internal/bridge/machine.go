@@ -102,7 +102,7 @@ type Machine interface {
 	// Check returns an error if the state machine would not understand cmd.
 	Check(cmd []byte) error
 	// CheckQuery returns an error that wraps raft.ErrVersion if the query is unknown, or its result lacks a field that
-	// the caller expects. The shape argument describes the expected result type. Older releases leave it empty.
+	// the caller expects. The shape argument describes the expected result type. If it is empty, only the name is checked.
 	CheckQuery(name string, shape []byte) error
 	// Ask runs a query, and returns its encoded reply and when its method ran. With typed.Isolated, the query ends when
 	// ctx does.

@@ -80,7 +80,7 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		return balance.Plan{}, err
 	}
 	for id, p := range processes {
-		if pulse := r.pulses[id]; pulse.HasVersion {
+		if pulse := r.pulses[id]; pulse != (Pulse{}) {
 			p.Version = &pulse.Version
 		}
 	}

@@ -15,13 +15,13 @@ type Pulse struct {
 	// Changes is a counter that rises whenever one of the process's replicas starts, stops or has an event; see
 	// notice.Keeper.Changes.
 	Changes uint64 `json:"changes,string"`
-	// Led is true if the process knows who leads the directory group. Release 6 of this library omits it.
+	// Led is true if the process knows who leads the directory group.
 	Led bool `json:"led,omitempty"`
-	// Version is the application's version on the process. It is valid only if HasVersion is set, because release 6 of
-	// this library sends neither field. A pointer can't replace the pair, because Pulse values are compared with ==.
-	Version    uint32 `json:"version,omitempty"`
-	HasVersion bool   `json:"has_version,omitempty"`
-	// Full is true if the process's disk has been full, and still has little room; see room.Keeper.IsFull. Earlier releases omit it.
+	// Version is the application's version on the process.
+	Version uint32 `json:"version,omitempty"`
+	// HasVersion is always true. Only release 15 needs it, which otherwise ignores Version.
+	HasVersion bool `json:"has_version,omitempty"`
+	// Full is true if the process's disk has been full, and still has little room; see room.Keeper.IsFull.
 	Full bool `json:"full,omitempty"`
 }
 

@@ -49,11 +49,8 @@ type Options struct {
 	// ArchivesByDefault gives the member an archive if ArchiveAge is 0.
 	ArchivesByDefault bool
 
-	Version uint32
-	Labels  map[string]string
-	// HoldsVersion delays an upgrade: while it returns true, the group's application version is not raised. It may be
-	// nil.
-	HoldsVersion   func() bool
+	Version        uint32
+	Labels         map[string]string
 	VerifyInterval time.Duration
 	Schema         string // describes the commands that the state machine can apply, see core.Options
 	CheckCommand   func(cmd []byte, schema string, version uint32) error

@@ -8,7 +8,7 @@ import (
 )
 
 // This file implements the legacy way to delete a group (format version 1): the deletion is complete once too few
-// replicas remain to form a majority. It is needed to replay old logs, and while any process runs version 1.
+// replicas remain to form a majority. Stored logs have its commands, which must keep their effect.
 
 // Counted reports whether the group is being deleted by the legacy method, which waits until too few replicas remain to
 // form a majority.

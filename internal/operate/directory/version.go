@@ -20,7 +20,8 @@ func (c *Command) Version() uint32 {
 	return 1
 }
 
-// For returns the command without the optional fields that the given format version lacks.
+// For returns the command without the optional fields that the given format version lacks. Only release 15 needs such
+// commands, because its processes can keep a directory in format 1.
 func (c Command) For(version uint32) Command {
 	if version < 2 {
 		c.Assign = slices.Clone(c.Assign)
