@@ -61,8 +61,8 @@ type requestBasis struct {
 	// term is the term of the leader that reported the configuration as committed.
 	term  raft.Term
 	index raft.Index
-	// recovery identifies the group's last forced recovery from a lost quorum; see [balance.RecoveryOf]. It is empty in
-	// requests from earlier releases.
+	// recovery identifies the group's last forced recovery from a lost quorum; see [balance.RecoveryOf]. It is empty if
+	// the request does not depend on one.
 	recovery string
 }
 
@@ -202,7 +202,7 @@ func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *ht
 		if joined {
 			disk.Release(b.group, false)
 		} else if s.Installing.Bytes > bytes {
-			// The sender has underestimated the size, or runs a release that does not state it.
+			// The sender has underestimated the size.
 			bytes = s.Installing.Bytes
 			if err := disk.Reserve(b.group, room.Need{Bytes: bytes}); err != nil {
 				return nil, err

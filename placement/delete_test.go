@@ -234,17 +234,6 @@ func TestGroupThatNeverHadALeaderIsDeleted(t *testing.T) {
 	})
 }
 
-func TestDeletionReachesProcessesOfAnEarlierRelease(t *testing.T) {
-	withFleet(t, 2, func(t *testing.T, f *fleet) {
-		_, err := f.withoutNotices("b", "c").DeleteGroup(t.Context(), "g0")
-		require.ErrorContains(t, err, "the voters [b c] could go on")
-		f.Cluster = f.withoutNotices("c")
-		f.Net.Partition([]string{"a:1", "b:1"}, []string{"c:1"}) // or it would ask them
-		f.deleteGroup("g0")
-		f.requireGone("g0")
-	})
-}
-
 func TestInvalidOrUnsafeDeletionsAreRefused(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {

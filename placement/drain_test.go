@@ -167,7 +167,7 @@ func TestDrainSaysHowToShrinkAGroupThatIsEverywhere(t *testing.T) {
 	})
 }
 
-// withoutNotices makes the admin API of some processes that of a release without notices.
+// withoutNotices returns an operator who sees no notices in the reports of some processes.
 func (f *fleet) withoutNotices(ids ...raft.PeerID) placement.Cluster {
 	return f.through(func(r *http.Request) (*http.Response, error) {
 		if !slices.Contains(ids, raft.PeerID(r.URL.Host)) {
@@ -179,8 +179,6 @@ func (f *fleet) withoutNotices(ids ...raft.PeerID) placement.Cluster {
 			var report map[string]json.RawMessage
 			require.NoError(f.t, json.NewDecoder(response.Body).Decode(&report))
 			delete(report, "notices")
-			delete(report, "max_groups")
-			delete(report, "trace")
 			text, _ := json.Marshal(report)
 			response.Body = io.NopCloser(bytes.NewReader(text))
 		}
@@ -188,32 +186,7 @@ func (f *fleet) withoutNotices(ids ...raft.PeerID) placement.Cluster {
 	})
 }
 
-func TestOthersRememberTheDrainOfAnEarlierRelease(t *testing.T) {
-	slow.Test(t)
-	withFleet(t, 2, func(t *testing.T, f *fleet) {
-		f.boot("x")
-		f.Cluster = f.withoutNotices("a", "b", "c")
-		for _, id := range []raft.PeerID{"a", "b", "c"} {
-			f.run(f.Drain(t.Context(), id))
-			settle()
-		}
-		f.Stop("a", "b", "c")
-		f.requireWhole()
-	})
-}
-
-func TestDrainWorksWhereNoProcessCanRememberIt(t *testing.T) {
-	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		f.Cluster = f.withoutNotices(f.Running()...)
-		f.run(f.Drain(t.Context(), "a"))
-		require.Empty(t, f.stored("a"))
-		_, err := f.Retire(t.Context(), "a")
-		require.ErrorContains(t, err, "upgrade them first")
-	})
-}
-
-// An operator with an earlier release sees no notices.
-func TestDrainedProcessRejectsMoveByOlderOperator(t *testing.T) {
+func TestDrainedProcessRejectsMoveByOperatorWhoHasMissedTheDrain(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.run(f.Drain(t.Context(), "d"))

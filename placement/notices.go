@@ -16,9 +16,6 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-var errNoNotices = errors.New("all processes that answer run a release that can't store drains and deletions; " +
-	"upgrade them first")
-
 // addNotices records, in memory only, that groups are deleted or processes are out of service.
 func (s *survey) addNotices(records notice.Board) {
 	s.notices = s.notices.Merge(records)
@@ -26,14 +23,13 @@ func (s *survey) addNotices(records notice.Board) {
 }
 
 // publish tells every process which groups are deleted and which processes are out of service, so that no single
-// failure loses these facts. It returns each process's result, omitting releases too old to store them.
+// failure loses these facts. It returns each process's result.
 func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.processes)),
-		func(id raft.PeerID) bool { return s.processes[id].Notices == nil })
+	ids := slices.Sorted(maps.Keys(s.processes))
 	errs := make([]error, len(ids))
 	forEach(len(ids), parallelSurvey, func(i int) {
 		p := s.processes[ids[i]]
-		records := s.notices.Without(*p.Notices)
+		records := s.notices.Without(p.Notices)
 		if !p.Managed {
 			records.Deletions = nil
 		}
@@ -42,7 +38,7 @@ func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
 		}
 		errs[i] = s.postNotices(ctx, p.ID, records)
 		if errs[i] == nil {
-			*p.Notices = p.Notices.Merge(records)
+			p.Notices = p.Notices.Merge(records)
 		}
 	})
 	results := map[raft.PeerID]error{}
@@ -75,7 +71,7 @@ var stateSteps = map[string]notice.State{
 
 // setState tells all processes whether the given process may hold replicas.
 //
-// That process must store the state. If it is unreachable or runs an old release, any other process suffices, because
+// That process must store the state. If it is unreachable, any other process suffices, because
 // the planner merges the records of all processes.
 func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.State) error {
 	records := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
@@ -88,7 +84,7 @@ func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.Stat
 	if state == notice.Active && s.notices.State(id) != state {
 		return fmt.Errorf("the plan is out of date: %s is retired", id)
 	}
-	results, failure := s.publish(ctx), errNoNotices
+	results, failure := s.publish(ctx), errors.New("no process answers")
 	if err, asked := results[id]; asked {
 		return err
 	}

@@ -27,7 +27,7 @@ func TestRetryWatch(t *testing.T) {
 		"a crash at the same entry":        {[]balance.CatchUp{{Index: 9}, {Index: 1}, {Index: 9}, {Index: 2}}, true},
 		"a store that fails":               {[]balance.CatchUp{copied(1, 9), {Snapshot: 2, Bytes: 5, Total: 200, Failure: "full"}}, true},
 		"a store that has room again":      {[]balance.CatchUp{{Snapshot: 1, Bytes: 5, Total: 100, Failure: "full"}, copied(1, 9)}, false},
-		"an earlier release that fails":    {[]balance.CatchUp{copied(0, 40), copied(0, 0), copied(0, 40), copied(0, 9)}, true},
+		"a copy that keeps starting over":  {[]balance.CatchUp{copied(1, 40), copied(1, 0), copied(1, 40), copied(1, 9)}, true},
 	} {
 		var w retryWatch
 		var err error

@@ -1,9 +1,6 @@
 package placement_test
 
 import (
-	"bytes"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +10,6 @@ import (
 	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
-	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -50,55 +46,29 @@ func TestMoveKeepsATargetThatWorksOffItsBacklog(t *testing.T) {
 	})
 }
 
-// withoutFields returns an operator to whom the answers of /placement/start lack some fields, as those of earlier releases do.
-func (f *fleet) withoutFields(fields ...string) placement.Cluster {
-	return f.through(func(r *http.Request) (*http.Response, error) {
-		reply, err := f.Cluster.Client.Transport.RoundTrip(r)
-		if err != nil || !strings.HasSuffix(r.URL.Path, "/placement/start") {
-			return reply, err
-		}
-		defer reply.Body.Close()
-		body, err := io.ReadAll(reply.Body)
-		for _, field := range fields {
-			body = bytes.ReplaceAll(body, []byte(`"`+field+`"`), []byte(`"unknown"`))
-		}
-		stripped := *reply
-		stripped.Body = io.NopCloser(bytes.NewReader(body))
-		return &stripped, err
-	})
-}
-
 func TestMoveKeepsATargetThatRestartsDuringASlowCopy(t *testing.T) {
 	slow.Test(t)
-	for name, unknown := range map[string][]string{
-		"this release": nil,
-		"release 14":   {"snapshot_index", "install_failure", "disk_full"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withEmptyFleet(t, func(t *testing.T, f *fleet) {
-				f.BeforeReplica = func(id raft.PeerID, o *node.Options, _ *rig.State) error {
-					if id == "d" {
-						o.Snapshot.BytesPerSecond = 40 << 10
-					}
-					return nil
-				}
-				f.loseVoter()
-				f.boot("d", "e")
-				operator := f.withoutFields(unknown...)
-				plan := f.must(operator.Drain(t.Context(), "c"))
-				ended := make(chan error, 1)
-				go func() { ended <- operator.Run(t.Context(), plan, nil) }()
-				time.Sleep(10 * time.Second)
-				require.Empty(t, ended)
-				for range 2 {
-					f.Kill("d")
-					settle()
-					f.Boot("d")
-					time.Sleep(10 * time.Second)
-				}
-				require.NoError(t, <-ended)
-				require.Equal(t, "abd", f.holders("g0"))
-			})
-		})
-	}
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.BeforeReplica = func(id raft.PeerID, o *node.Options, _ *rig.State) error {
+			if id == "d" {
+				o.Snapshot.BytesPerSecond = 40 << 10
+			}
+			return nil
+		}
+		f.loseVoter()
+		f.boot("d", "e")
+		plan := f.must(f.Drain(t.Context(), "c"))
+		ended := make(chan error, 1)
+		go func() { ended <- f.Run(t.Context(), plan, nil) }()
+		time.Sleep(10 * time.Second)
+		require.Empty(t, ended)
+		for range 2 {
+			f.Kill("d")
+			settle()
+			f.Boot("d")
+			time.Sleep(10 * time.Second)
+		}
+		require.NoError(t, <-ended)
+		require.Equal(t, "abd", f.holders("g0"))
+	})
 }

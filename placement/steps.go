@@ -185,9 +185,7 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 	for _, m := range g.Voters() {
 		q.Add("voter", string(m.ID)+"="+m.Addr)
 	}
-	if p := j.processes[id]; p != nil && p.Reserves {
-		q.Set("bytes", fmt.Sprint(g.Bytes))
-	}
+	q.Set("bytes", fmt.Sprint(g.Bytes))
 	var c balance.CatchUp
 	if err := j.post(ctx, id, "placement/start", q, &c); err != nil {
 		return false, err
@@ -282,8 +280,7 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 // purge makes a process delete its replica of a deleted group. The request has the highest possible term and index, so
 // that it is never rejected as outdated.
 //
-// Processes normally clean up by themselves. Old releases don't, and neither do replicas that have not learned their
-// group's unique ID.
+// Processes normally clean up by themselves. A replica that has not learned its group's unique ID can't.
 func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
 	if !j.notices.Deleted(j.group, life) {
 		return errors.New("no process that answers knows that the group is deleted")

@@ -149,13 +149,13 @@ func (p *planner) find(id raft.GroupID) *group {
 
 // TakesDeletions reports whether the process has answered, and can store a record that a group was deleted.
 func (c Cluster) TakesDeletions(id raft.PeerID) bool {
-	return c[id] != nil && c[id].Notices != nil && c[id].Managed
+	return c[id] != nil && c[id].Managed
 }
 
 // CheckDeletion returns an error if a majority of a group's voters could miss its deletion and keep running. The group
 // is identified by its name (id) and its random ID (life).
 func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.PeerID) bool) error {
-	const needs = "they must answer, use admin.WithReplicas, and run a release that deletes groups"
+	const needs = "they must answer, and use admin.WithReplicas"
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(c)), stores) {
 		return errors.New("no process stores the deletion: " + needs)
 	}

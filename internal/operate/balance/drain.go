@@ -12,7 +12,7 @@ import (
 func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
 	p := c.newPlanner()
 	p.movesOnRequest = true
-	if now := c.Notices().State(id); now != state && now != notice.Retired && c.KeepsNotices() {
+	if now := c.Notices().State(id); now != state && now != notice.Retired {
 		p.initialSteps = []Step{{Kind: StepDrain, From: id}}
 		if state == notice.Retired {
 			p.initialSteps[0].Kind = StepRetire

@@ -25,7 +25,7 @@ func TestOnlyAnOperatorMovesAGroupOffFullDisks(t *testing.T) {
 
 	for _, id := range []raft.PeerID{"n0", "n2"} {
 		move := Step{Kind: StepMove, Group: "g0", From: id, To: "n3", AnyTo: true}
-		require.Equal(t, []Step{move, {Kind: StepConfirm, From: id}}, w.cluster().Drain(id, notice.Drained).Steps)
+		require.Equal(t, []Step{{Kind: StepDrain, From: id}, move, {Kind: StepConfirm, From: id}}, w.cluster().Drain(id, notice.Drained).Steps)
 
 		drained := w.goal(3)
 		drained.States[id] = notice.Drained

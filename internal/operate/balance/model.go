@@ -28,16 +28,15 @@ type Process struct {
 	Managed bool    `json:"managed"`
 	Groups  []Group `json:"groups"` // all stored replicas, running or not
 
-	// The next three fields are unset in reports from older releases of this library.
-	MaxGroups int           `json:"max_groups,omitempty"`
-	Notices   *notice.Board `json:"notices,omitempty"`
+	MaxGroups int          `json:"max_groups,omitempty"`
+	Notices   notice.Board `json:"notices"`
 	// Trace has the random ID of a group that is being deleted, to tell it from other groups of the same name. It is
 	// nil unless the process has a replica of the group, or a replica's tombstone.
 	Trace *Group `json:"trace,omitempty"`
 
 	// Disk is nil unless the process keeps states on disk.
 	Disk *room.Disk `json:"disk,omitempty"`
-	// Reserves is true if a request to start a replica may state the replica's size. Earlier releases reject the size.
+	// Reserves is always true. Only release 15 needs it, which otherwise states no size in a request to start a replica.
 	Reserves bool `json:"reserves,omitempty"`
 
 	// State says whether the operator allows replicas on this process. [Cluster.Heed] sets it.
@@ -62,26 +61,23 @@ type Group struct {
 	Index   raft.Index   `json:"configuration_index,omitempty"`
 	Members []Member     `json:"members,omitempty"`
 	// Origin is the checksum of the group's initial peers. Tentative is true until the replica knows that Life is committed.
-	// Earlier releases omit both.
 	Origin    uint32 `json:"origin,omitempty"`
 	Tentative bool   `json:"tentative,omitempty"`
-	// Version is the application version that the group's configuration records. Earlier releases of this library don't
-	// report it.
+	// Version is the application version that the group's configuration records.
 	Version uint32 `json:"version,omitempty"`
-	// Recovery identifies the group's last forced recovery; see [RecoveryOf]. Earlier releases don't report it.
+	// Recovery identifies the group's last forced recovery; see [RecoveryOf].
 	Recovery string `json:"recovery,omitempty"`
 	// Changing is true while a membership change has begun but is not committed.
 	Changing    bool          `json:"changing,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
 	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
-	// Moved lists the members that answer the leader at an address other than their configured one. Older releases omit
-	// it.
+	// Moved lists the members that answer the leader at an address other than their configured one.
 	Moved []raft.PeerID `json:"moved,omitempty"`
-	// Slow lists the members whose machines are much slower than another voter's. Older releases omit it.
+	// Slow lists the members whose machines are much slower than another voter's.
 	Slow []raft.PeerID `json:"slow,omitempty"`
-	// Empty is true if the replica runs, but has no log entries and no configuration. Older releases omit it.
+	// Empty is true if the replica runs, but has no log entries and no configuration.
 	Empty bool `json:"empty,omitempty"`
-	// Bytes estimates the size of the replica's state. Older releases omit it, so plans use the largest of all reports.
+	// Bytes estimates the size of the replica's state. Plans use the largest of all reports.
 	Bytes int64 `json:"state_bytes,omitempty"`
 }
 
@@ -101,23 +97,20 @@ type Problem = adminjson.Finding
 type CatchUp struct {
 	// Joined is true once the new replica has stored and applied the configuration that makes it a member.
 	Joined bool `json:"joined"`
-	// Stored is true once the new replica has stored the configuration that makes it a member. Earlier releases don't
-	// report it.
+	// Stored is true once the new replica has stored the configuration that makes it a member.
 	Stored bool       `json:"stored,omitempty"`
 	Index  raft.Index `json:"applied"`
 	Bytes  int64      `json:"installing_bytes,omitempty"`
 	Total  int64      `json:"snapshot_bytes,omitempty"`
 	// Restored is how many bytes of installed snapshots the replica's state machine has read.
 	Restored int64 `json:"restored_bytes,omitempty"`
-	// Copied is how many snapshot bytes the process has received for all groups. Earlier releases don't report it.
+	// Copied is how many snapshot bytes the process has received for all groups.
 	Copied int64 `json:"process_bytes,omitempty"`
-	// Snapshot is the last index of the snapshot that the replica copies. Earlier releases don't report it.
+	// Snapshot is the last index of the snapshot that the replica copies.
 	Snapshot raft.Index `json:"snapshot_index,omitempty"`
-	// Failure says why the replica has failed to store a snapshot. It is empty again once a retry has got further. Earlier
-	// releases don't report it.
+	// Failure says why the replica has failed to store a snapshot. It is empty again once a retry has got further.
 	Failure string `json:"install_failure,omitempty"`
-	// DiskFull is true if the replica refuses commands for lack of disk space, rather than because of a backlog. Earlier releases
-	// don't report it.
+	// DiskFull is true if the replica refuses commands for lack of disk space, rather than because of a backlog.
 	DiskFull bool `json:"disk_full,omitempty"`
 }
 
@@ -125,7 +118,7 @@ type CatchUp struct {
 func (m Member) Incoming() bool { return m.Learner && m.Priority == IncomingPriority }
 
 // Marked reports whether the member is a voter with IncomingPriority. Only learners should have that priority, but
-// earlier releases of this library could leave it on a voter after moving a replica.
+// a stored configuration may have it on a voter, where an earlier release has left it after moving a replica.
 func (m Member) Marked() bool { return !m.Learner && m.Priority == IncomingPriority }
 
 // Member returns the member with that id.
@@ -258,9 +251,6 @@ type Cluster map[raft.PeerID]*Process
 func (c Cluster) Notices() (all notice.Board) {
 	// order: the map's iteration order does not matter, because merging is commutative.
 	for _, p := range c {
-		if p.Notices == nil {
-			continue
-		}
 		if news := p.Notices.Without(all); !news.Empty() {
 			all = all.Merge(news)
 		}
@@ -275,17 +265,6 @@ func (c Cluster) Heed(b notice.Board) {
 		p.State = b.State(id)
 	}
 	c.assignOrphans(b)
-}
-
-// KeepsNotices reports whether any process runs a release that is new enough to store a [notice.Board].
-func (c Cluster) KeepsNotices() bool {
-	// order: the map's iteration order does not matter, because any match gives the same result.
-	for _, p := range c {
-		if p.Notices != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // votersInZone counts the voters of g that are in the same zone as the process c[of]. The voter that is leaving the

@@ -94,6 +94,9 @@ func (w *world) worstZone(g *Group) (most int) {
 // run carries steps out, and checks that each is possible and does no harm.
 func (w *world) run(t *testing.T, steps []Step) {
 	for _, s := range steps {
+		if s.Kind == StepDrain {
+			continue
+		}
 		if s.Kind == StepConfirm {
 			require.Empty(t, w.cluster().Remaining(s.From))
 			continue

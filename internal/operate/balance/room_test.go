@@ -150,7 +150,7 @@ func TestRoomUnderFaults(t *testing.T) {
 				}
 			}
 			w.check(t, w.cluster().Rebalance(true).Steps)
-			w.check(t, w.cluster().Drain("n1", notice.Drained).Steps, "n1")
+			w.check(t, w.cluster().Drain("n1", notice.Drained).Steps[1:], "n1")
 			w.check(t, w.cluster().Replicate(5).Steps)
 
 			skipped := w.settle(t, r, goal).Skipped
@@ -209,7 +209,7 @@ func TestUnfinishedMoveIsNotCountedTwice(t *testing.T) {
 	w := withOneSpareDisk(1)
 	g := w.groups["g0"]
 	g.Members, w.data[replica{"g0", "n3"}] = append(g.Members, Member{ID: "n3", Learner: true, Priority: IncomingPriority}), true
-	require.Equal(t, StepMove, w.cluster().Drain("n0", notice.Drained).Steps[0].Kind)
+	require.Equal(t, StepMove, w.cluster().Drain("n0", notice.Drained).Steps[1].Kind)
 }
 
 func TestFailedReplicaIsKeptWhileItCannotBeRebuilt(t *testing.T) {
