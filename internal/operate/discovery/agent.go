@@ -361,7 +361,7 @@ func (a *Agent) callNextRound(addr string) {
 // Don't trust the request even then: another deployment may use the same host names.
 func (a *Agent) isSeedOf(c *Card) bool {
 	return !a.o.Unanimous && c.Terms == a.o.Terms &&
-		slices.Contains(a.seeds, cmp.Or(c.To, a.o.Self.Addr))
+		slices.Contains(a.seeds, c.To)
 }
 
 // Answer returns the reply to the authorized discovery request c. The boolean says whether this member was the leader

@@ -72,7 +72,6 @@ func TestOnlyACallerWithTheSameSeedsIsCalledBack(t *testing.T) {
 		want  []string
 	}{
 		"the same seeds":      {func(*Agent, *Card) {}, []string{"a:1", "x:1"}},
-		"an earlier release":  {func(_ *Agent, c *Card) { c.To = "" }, []string{"a:1", "x:1"}},
 		"other seeds":         {func(_ *Agent, c *Card) { c.Terms++ }, []string{"a:1"}},
 		"it dialed no seed":   {func(_ *Agent, c *Card) { c.To = "10.0.0.1:1" }, []string{"a:1"}},
 		"seeds are of a name": {func(a *Agent, _ *Card) { a.o.Unanimous = true }, []string{"a:1"}},
@@ -256,7 +255,6 @@ func TestLeaderRecordsAnAdditionAsSoonAsItCan(t *testing.T) {
 	}
 }
 
-// Earlier releases refuse version 2, and would ignore the key.
 func TestEncodingsWithAWitnessHaveVersion2(t *testing.T) {
 	founders := []Founder{{"a", "a:1", 1, false}, {"b", "b:1", 1, false}, {"w", "w:1", 1, true}}
 	plain := Card{Record: Record{ID: "a"}, Addr: "a:1", Proposal: founders[:2]}

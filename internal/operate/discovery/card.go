@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/raft"
@@ -147,20 +146,13 @@ func (c Card) hasWitness() bool {
 const headBytes = 14
 
 // head returns the header for body: a magic string, a format version and a checksum. A body that mentions a witness
-// gets version 2, so that releases without witness support reject it. They would otherwise treat the witness as a full
-// member.
+// gets version 2, and any other gets version 1, as in the stored records.
 func head(body []byte, hasWitness bool) []byte {
 	version := 1
 	if hasWitness {
 		version = 2
 	}
 	return fmt.Appendf(nil, "JRJ%d %08x ", version, raft.Checksum(body))
-}
-
-// KnowsNoWitness reports whether err means that the peer rejected a request because its release does not support
-// witnesses. It matches the error's text, because only the text is sent over the network.
-func KnowsNoWitness(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "version 2, and this release reads 1")
 }
 
 type encodable interface {

@@ -260,7 +260,7 @@ func (p *planner) admit() (steps []Step) {
 			} else if len(namesake) == 0 {
 				steps = append(steps, p.evictBehindMovers(a)...)
 			}
-		case len(namesake) == 0 && !p.delaysWitness(a):
+		case len(namesake) == 0:
 			steps = append(steps, Step{Add: []raft.Peer{a}, Why: "it asks to join from " + a.Addr})
 		}
 	}

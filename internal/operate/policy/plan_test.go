@@ -145,7 +145,7 @@ func TestPlan(t *testing.T) {
 		{3, "A B W", "^$"},
 		{3, "A B W v c", "^$"},
 		{3, "A B +w@w", "^add learner w:"},
-		{3, "A B C d,silent +w@w", "^the witness w is added when all members answer"},
+		{3, "A B C d,silent +w@w", "^add learner w:"},
 		{3, "A B v w", "^promote v:"},
 		{3, "A B w c", "^promote c:"},
 		{3, "A,east B,west w,north c,east", "^promote w:"},

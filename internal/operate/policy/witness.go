@@ -82,19 +82,8 @@ func (p *planner) evictBehindMovers(a raft.Peer) []Step {
 	return nil
 }
 
-// delaysWitness reports whether the group's first witness must wait to join because a member is unresponsive. Every
-// member must first confirm that its release supports witnesses.
-func (p *planner) delaysWitness(a raft.Peer) bool {
-	return a.Priority == raft.Witness && !slices.ContainsFunc(p.Members, isWitness) &&
-		slices.ContainsFunc(p.Members, func(m Member) bool { return m.SilentFor > 0 })
-}
-
 // witnessWaits returns why a running witness has no vote, or "" if there is nothing to report.
 func (p *planner) witnessWaits() string {
-	if list := filter(p.Applicants, p.delaysWitness); len(list) > 0 {
-		return fmt.Sprintf("the witness %s is added when all members answer: start or remove the "+
-			"silent ones", list[0].ID)
-	}
 	idle := filter(p.candidates, isWitness)
 	switch {
 	case len(idle) == 0 || slices.ContainsFunc(p.voters, isWitness):
