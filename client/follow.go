@@ -29,8 +29,7 @@ type Event[T any] struct {
 	Time   time.Time `json:"time"`
 	Key    string    `json:"key"`
 	Value  T         `json:"value"`
-	// History is an ID that changes whenever the group is restored from a backup or created again. It is empty if the
-	// service runs release 7 of this library.
+	// History is an ID that changes whenever the group is restored from a backup or created again.
 	History string `json:"history,omitempty"`
 }
 

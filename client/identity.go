@@ -132,7 +132,7 @@ func (t *Transport) isFromOwnGroup(ctx context.Context, from *member, o *outcome
 	if o.retryable || m.trusts(from) {
 		return true
 	}
-	// The response is from a gateway, a member of an earlier release, or an unrelated server. A probe tells them apart.
+	// The response is from a gateway, a member that does not know its group yet, or an unrelated server. A probe tells them apart.
 	probing, cancel := context.WithTimeout(ctx, t.attemptTimeout())
 	defer cancel()
 	response := t.probe(probing, from, http.Header{})
@@ -188,12 +188,8 @@ func (m *members) identify(from *member, response *http.Response, suspected bool
 			m.service = cmp.Or(service, m.service)
 		}
 	case !suspected || response.StatusCode >= http.StatusInternalServerError:
-	case service != "" || m.service == "":
-		from.stranger = service != m.service
 	default:
-		// Members of release 7 and earlier don't name their service.
-		from.stranger = response.StatusCode != http.StatusOK || response.Header.Get("Cache-Control") != "no-store" ||
-			!strings.HasPrefix(response.Header.Get("Content-Type"), "application/json")
+		from.stranger = service != m.service
 	}
 }
 

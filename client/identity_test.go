@@ -24,12 +24,12 @@ func memberOf(group string) http.HandlerFunc {
 			w.WriteHeader(http.StatusMisdirectedRequest)
 			return
 		}
-		oldMemberOf(group)(w, r)
+		unnamedMemberOf(group)(w, r)
 	}
 }
 
-// oldMemberOf plays a member of release 10, which names only its service.
-func oldMemberOf(group string) http.HandlerFunc {
+// unnamedMemberOf plays a member that names only its service.
+func unnamedMemberOf(group string) http.HandlerFunc {
 	service, _, _ := strings.Cut(group, ".")
 	return answer(200, `"`+group+`"`, "Raft-Service", service)
 }
@@ -48,8 +48,8 @@ func TestChoiceOfMembersUnderReusedAddresses(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			onNetwork(t, func(t *testing.T, n *network) {
 				chance, hosts := rand.New(rand.NewPCG(seed, 0)), []string{"n1", "n2", "n3"}
-				occupants := []http.HandlerFunc{memberOf("shop.1"), oldMemberOf("shop.1"), die,
-					memberOf("shop.2"), memberOf("staging.1"), oldMemberOf("staging.1"), answer(200, `"web"`), http.NotFound}
+				occupants := []http.HandlerFunc{memberOf("shop.1"), unnamedMemberOf("shop.1"), die,
+					memberOf("shop.2"), memberOf("staging.1"), unnamedMemberOf("staging.1"), answer(200, `"web"`), http.NotFound}
 				n.transport.RetryFor = 20 * time.Second
 				n.set(occupants[0], hosts...)
 				n.write("/")

@@ -210,7 +210,7 @@ func dieInTheBody(w http.ResponseWriter, r *http.Request) {
 	die(w, r)
 }
 
-// The refusals of a member. Release 7 says "no" also to a write with a key.
+// The refusals of a member.
 var (
 	unchanged = answer(503, `{"error":"no leader","changed":"no","next":"repeat the request, on any member"}`)
 	unknown   = answer(504, `{"error":"timeout","changed":"maybe"}`)

@@ -73,11 +73,11 @@ func TestOnlyTheLibrarysValuesOfTheGroupHeaderAreChecked(t *testing.T) {
 		status       int
 		named        string
 	}{
-		"a caller without package client":  {[]string{"orders"}, []string{"orders"}, 200, ""},
-		"release 11 asks":                  {[]string{"?"}, nil, 200, own},
-		"release 11 expects this group":    {[]string{other + "," + own}, nil, 200, own},
-		"release 11 expects another":       {[]string{other}, nil, 421, own},
-		"a client that expects release 11": {[]string{own, "orders"}, []string{"orders"}, 200, own},
+		"a caller without package client": {[]string{"orders"}, []string{"orders"}, 200, ""},
+		"a client asks":                   {[]string{"?"}, nil, 200, own},
+		"a client expects this group":     {[]string{other + "," + own}, nil, 200, own},
+		"a client expects another":        {[]string{other}, nil, 421, own},
+		"a client beside the program":     {[]string{own, "orders"}, []string{"orders"}, 200, own},
 	} {
 		s, w, r := &Server{streams: t.Context()}, httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)
 		s.identity.cached.Store(&own)

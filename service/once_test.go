@@ -178,7 +178,7 @@ func (g *tables) server(i int) http.Handler {
 }
 
 // Requests and answers are lost or come minutes late, while members restart, crash, are cut off and lack room. With odd
-// seeds one member starts late, so the first keys get sessions, as they do beside an earlier release. A seed fixes the faults, but not
+// seeds one member starts late. A seed fixes the faults, but not
 // the client's jitter, so a replay takes several runs. With every fourth seed, retries are recognized by their requests.
 func TestRetriesUnderFaults(t *testing.T) {
 	slow.Test(t)
@@ -196,9 +196,6 @@ func playRetries(t *testing.T, seed uint64, durable bool) {
 	g, chance := newTables(t, durable, 3-int(seed%2)), rand.New(rand.NewPCG(seed, 0))
 	if seed%4 == 2 {
 		g.byRequest = true
-		// The group's first key with a request needs all members.
-		_, err := g.nodes[0].Load().Apply(t.Context(), []byte("first"), node.OnceByRequest("first", time.Time{}, nil))
-		require.NoError(t, err, replay)
 	}
 	way := &unreliable{chance: rand.New(rand.NewPCG(seed, 1)), servers: map[string]http.Handler{"n0": g.server(0), "n1": g.server(1), "n2": g.server(2)}}
 	members := client.New("http://n0", "http://n1", "http://n2")

@@ -36,7 +36,7 @@ type replay struct {
 func (r *request) newReplay(d *datadir.Stopped, copyOf string) (_ *replay, err error) {
 	p := &replay{request: r, machine: r.Machine.Blank(), close: func() {}}
 	if d != nil {
-		// Call GateOf only to give the state machine its member's ID. Without the ID, entries from older releases could
+		// Call GateOf only to give the state machine its member's ID. Without the ID, entries that release 6 has stored could
 		// replay differently than on the real member.
 		bridge.GateOf(d.Member.ID, p.machine)
 		if err := p.machine.CheckProgram(&d.Configuration); err != nil {
