@@ -182,7 +182,7 @@ func TestKeptBackupsOfACluster(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		s.fill()
 
-		// Release 7 has no route for the report, which must not fail the backup.
+		// A report that does not arrive must not fail the backup.
 		s.before.Store(new(func(w http.ResponseWriter, r *http.Request) bool {
 			isReport := strings.HasSuffix(r.URL.Path, "/backup/done")
 			if isReport {

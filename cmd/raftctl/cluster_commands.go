@@ -127,7 +127,7 @@ func (t *tool) deleteNamed(ctx context.Context, c *remote.ClusterClient, args []
 	}
 	order := url.Values{"name": args}
 	if discard {
-		order.Set("discard-events", "true") // set only if needed, because release 7 rejects this parameter
+		order.Set("discard-events", "true")
 	}
 	if err := c.PostChange(ctx, "delete", order); err != nil {
 		return err
@@ -203,7 +203,7 @@ func (t *tool) drainProcess(
 	order := url.Values{"id": {string(id)}, "retire": {strconv.FormatBool(retire)}}
 	goal := "has no replicas, and no vote in the directory"
 	if leaders {
-		order.Set("leaders", "true") // set only if needed, because release 6 rejects this parameter
+		order.Set("leaders", "true")
 		goal = "leads no group"
 	}
 	if err := c.PostChange(ctx, "drain", order); err != nil {

@@ -296,7 +296,7 @@ func writeOldBackup(t *testing.T, file string, entries raft.Index) {
 }
 
 // A cluster whose directory has version 1 does not offer to stage a group.
-func TestRestoreIntoAClusterOfAnEarlierRelease(t *testing.T) {
+func TestRestoreIntoAClusterInFormat1(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		want := s.fill("a", "b")

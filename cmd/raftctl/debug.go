@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -209,8 +208,8 @@ func debugFiles(clustered bool, cpu time.Duration) []debugFile {
 	return files
 }
 
-// addMember adds the files of one member. If the goroutines can't be fetched, as from a member that is down or runs
-// an older release, it asks only for the status.
+// addMember adds the files of one member. If the goroutines can't be fetched, as from a member that denies
+// access to them, it asks only for the status.
 func (a *debugArchive) addMember(ctx context.Context, folder string, source remote.Endpoint, cpu time.Duration) {
 	servesDebug := true
 	for i, f := range debugFiles(source.Clustered, cpu) {
@@ -263,9 +262,6 @@ func openDebugFile(ctx context.Context, c *remote.Client, f debugFile) (io.ReadC
 		return nil, err
 	}
 	if refusal := remote.RefusalOf(addr, response); refusal != nil {
-		if refusal.Next == remote.CheckAddress && strings.Contains(refusal.Text, "answers 404") {
-			refusal.Text += ", as a member before release 9 does"
-		}
 		return nil, refusal
 	}
 	return response.Body, nil

@@ -88,13 +88,8 @@ var ofMembers = map[string]answers{
 		{"member": "n2", "kind": "clock", "text": "late"},
 		{"member": "n3", "kind": "unreported", "text": "tells nothing"}]}`},
 	"a release without verdicts": {"n1": `"role": "leader", "health": null`, "n2": `"health": null`},
-	"a release without verdicts, and n2 replays": {"n1": `"role": "leader", "health": null`,
-		"n2": `"health": null, "log": {"applied": 4}`},
 	"another life, and a joiner that has none": {"n0": `"life": null, "members": []`,
 		"n1": leader, "n2": "", "n3": leader + `, "life": "b", "leader": "n3", "term": 7`},
-	"a release without verdicts, in trouble": {
-		"n1": leaderRole + `, "health": null, "transfer_to": "n2"`,
-		"n2": `"health": null, "problems": ["the disk is full"]`},
 }
 
 // ofHosts has the rows of group g. Each Host also runs a group of its own, which is healthy.

@@ -46,8 +46,7 @@ type chunkRequest struct {
 // chunk.
 //
 // Some SnapshotStores can only provide a newer snapshot than the requested one. The sender signals that with a negative
-// Offset in the first chunk: the first -Offset bytes of the data are then the newer [SnapshotMeta], as JSON. Followers
-// that run an earlier release reject a negative Offset, but those releases never supported such stores.
+// Offset in the first chunk: the first -Offset bytes of the data are then the newer [SnapshotMeta], as JSON.
 type chunkHead struct {
 	Offset, Total int64
 	Time          uint64 // the time of the snapshot's last entry

@@ -136,6 +136,5 @@ const (
 	Unlisted = "unlisted"
 )
 
-// BackupBytesHeader states the size of the backup in a request for /cluster/stage. It is a header, because earlier releases
-// reject unknown parameters.
+// BackupBytesHeader states the size of the backup in a request for /cluster/stage.
 const BackupBytesHeader = "Raft-Backup-Bytes"

@@ -24,7 +24,7 @@ type Status struct {
 	Snapshot *Snapshot   `json:"snapshot,omitempty"`
 	ReadTime string      `json:"read_time,omitempty"`
 	Membership
-	Health *Health `json:"health"` // nil if the member's release reports no health verdict
+	Health *Health `json:"health"`
 	// Undelivered counts the events that the state machine has emitted but not yet delivered, once per consumer.
 	Undelivered uint64 `json:"undelivered,omitempty"`
 	// Store is nil unless the member keeps its state on disk.

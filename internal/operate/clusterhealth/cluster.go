@@ -105,9 +105,9 @@ type Intent struct {
 type RepairStatus struct {
 	adminjson.Repair
 	Dead []raft.PeerID `json:"dead,omitempty"`
-	// Crashing lists the processes that are in a crash loop. Release 7 does not send it.
+	// Crashing lists the processes that are in a crash loop.
 	Crashing []raft.PeerID `json:"crashing,omitempty"`
-	// Restarting lists the processes that restart often. Release 7 does not send it.
+	// Restarting lists the processes that restart often.
 	Restarting []raft.PeerID `json:"restarting,omitempty"`
 	// Partitioned is true if so many processes are silent that repair has stopped.
 	Partitioned bool `json:"blind,omitempty"`

@@ -61,22 +61,14 @@ func (j *viewBuilder) judgeWayBack() {
 	}
 }
 
-// spansByGroup leaves out the groups that have a replica on an earlier release, which may have any entries.
 func (j *viewBuilder) spansByGroup() map[raft.GroupID][]processSpan {
 	all := map[raft.GroupID][]processSpan{}
-	var unknown []adminjson.GroupRow
 	for id, r := range j.reports {
-		if r.Spans == nil {
-			unknown = append(unknown, r.Groups...)
-		}
 		for group, spans := range r.Spans {
 			for _, s := range spans {
 				all[group] = append(all[group], processSpan{s, j.processes[id]})
 			}
 		}
-	}
-	for _, row := range unknown {
-		delete(all, row.Group)
 	}
 	return all
 }

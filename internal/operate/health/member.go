@@ -138,8 +138,7 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 	case reports:
 		j.judgeApply(p.ID, seen.Applied, seen.Apply)
 	case seen.Log.CaughtUp:
-		j.warn(p.ID, Unreported, "does not tell the leader how far it has applied, because it runs an "+
-			"earlier release or another library: ask it directly")
+		j.warn(p.ID, Unreported, "does not tell the leader how far it has applied, because it runs another library: ask it directly")
 	}
 	if reports && seen.Forwards.Quiet >= j.patience {
 		j.problem(p.ID, Unreachable, "answers heartbeats, but its stream for commands has not reached "+

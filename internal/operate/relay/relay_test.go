@@ -168,6 +168,6 @@ func TestLengthOfAResponseIsRelayedOutsideItsHeader(t *testing.T) {
 		answer, _, err := call.exchange(t.Context(), "n2", head{ID: 1, Method: "POST", URL: "/backup"}, nil)
 		require.NoError(t, err)
 		require.Equal(t, http.StatusOK, answer.Status)
-		require.Empty(t, answer.Header, "release 14 copies the header, even if its middleware compresses")
+		require.Empty(t, answer.Header, "the receiver copies the header, even if its middleware compresses")
 	})
 }

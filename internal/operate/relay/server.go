@@ -219,7 +219,7 @@ func (r *openRequest) WriteHeader(status int) {
 		return
 	}
 	r.responded, r.next.Status, r.next.Header = true, status, r.header.Clone()
-	// The length travels outside the header, because earlier releases copy the whole header into a response that their
+	// The length travels outside the header, because the receiver copies the whole header into a response that its
 	// middleware may compress.
 	r.next.Length, _ = strconv.ParseInt(r.header.Get("Content-Length"), 10, 64)
 	r.next.Header.Del("Content-Length")

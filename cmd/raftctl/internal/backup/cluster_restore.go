@@ -85,12 +85,12 @@ func (t *restorer) restoreCluster(
 		return t.output.Planned(r.plan(b, isNew))
 	}
 	if r.replace && !r.stages && len(r.existing) > 0 {
-		return cli.Failed(errors.New("the cluster can't replace groups while a process runs an old release, or holds its version"),
-			"finish the upgrade, or leave --replace out")
+		return cli.Failed(errors.New("the cluster can't replace groups until all its processes have answered, and none holds its version"),
+			"start the processes that are down, finish the upgrade, or leave --replace out")
 	}
 	absent := r.absent()
 	if len(absent) > 0 && !r.stages {
-		fmt.Fprintln(t.output.Messages, "warning: not all processes are known to run this release, so a "+
+		fmt.Fprintln(t.output.Messages, "warning: a process has never answered, or holds its version, so a "+
 			"group is empty until it is restored: keep the clients away")
 	} else if err := r.reserve(ctx, absent); err != nil {
 		return err

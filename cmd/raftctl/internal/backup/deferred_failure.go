@@ -14,8 +14,6 @@ import (
 // DeferVariable names a file through which "raftctl backup --keep" passes a failure on to the next run of raftctl. A pod
 // of Kubernetes starts no further container after one has failed, so a failure that is reported at once would keep a
 // partial backup from being copied.
-//
-// It is a variable and no flag, so that the Helm chart also works with the raftctl of an earlier release.
 const DeferVariable = "RAFTCTL_DEFER_FAILURE"
 
 // deferFailure prints err, stores it for the next run of raftctl, and returns nil. It returns err itself if no file is

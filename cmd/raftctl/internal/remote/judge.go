@@ -293,9 +293,6 @@ func (v *View) check(spare uint) error {
 	case sentence == "":
 		return cli.Failed(errors.New("the leader was not asked, and only it knows how the others are"),
 			"name its address, too")
-	case spare > 0 && v.detailed && v.Best().Health == nil:
-		return cli.Failed(errors.New("the leader's release does not say how many voters may fail"),
-			"use --check without --spare until it is upgraded")
 	case uint(max(least, 0)) < spare:
 		return cli.Failed(errors.New(sentence), "add voters that may lead")
 	}

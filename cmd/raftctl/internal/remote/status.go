@@ -2,9 +2,7 @@ package remote
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
@@ -76,37 +74,12 @@ func (s *Status) asHost(addr string) *Host {
 	return &Host{Process: adminjson.Process{ID: s.ID}, addr: addr, replicas: []*Replica{r}}
 }
 
-// silence is how long the leader may go without hearing from a member before raftctl reports a problem. It is used only
-// if the leader's version is too old to report health itself. Leaders usually hear from each member ten times a second.
-const silence = 2 * time.Second
-
-// Verdict returns the health report in the member's status. Older versions of the library send none, so for them it
-// builds a report from the other status fields.
+// Verdict returns the health report in the member's status. A status without one must not pass for healthy.
 func (s *Status) Verdict() *adminjson.Health {
-	if s.Health != nil {
-		return s.Health
+	if s.Health == nil {
+		return &adminjson.Health{Problems: []Finding{{Member: s.ID, Text: "sends no health report: use the raftctl of its release"}}}
 	}
-	h := &adminjson.Health{}
-	add := func(id raft.PeerID, texts ...string) {
-		for _, text := range texts {
-			h.Problems = append(h.Problems, Finding{Member: id, Text: text})
-		}
-	}
-	add(s.ID, s.Problems...)
-	for _, m := range s.Members {
-		if d, err := time.ParseDuration(m.LastHeard); err == nil && d >= silence {
-			add(m.ID, fmt.Sprintf("not heard by the leader for %v: see that it runs and can be reached",
-				d.Round(time.Second)))
-		}
-		add(m.ID, m.Problems...)
-	}
-	if s.ChangingTo != "" {
-		add("", "the members are being changed to: "+s.ChangingTo)
-	}
-	if s.TransferTo != "" {
-		add("", "leadership is being handed to "+string(s.TransferTo))
-	}
-	return h
+	return s.Health
 }
 
 // oneLine doubles the backslash of each \n and \t in JSON text. The decoded strings then contain these escape sequences
