@@ -240,6 +240,15 @@ func TestBackupAdvisesStaleOnlyWhereThatWorks(t *testing.T) {
 	})
 }
 
+func TestBackupAdvisesStaleIfTheLeaderDoesNotAnswer(t *testing.T) {
+	withGroup(t, func(t *testing.T, g *rafttest.Group) {
+		n := g.Node(g.Leader())
+		g.Partition([]raft.PeerID{g.Leader()})
+
+		require.Contains(t, send(t, n, "POST /backup?timeout=10ms", nil, anybody).body["error"], "stale=true")
+	})
+}
+
 func TestMembersChangeFromAnyMember(t *testing.T) {
 	withGroup(t, func(t *testing.T, g *rafttest.Group) {
 		n := g.Node(follower(g))

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/message"
@@ -141,16 +142,11 @@ func (h *handler) backup(
 	if err := h.checkFull(); err != nil {
 		return nil, err
 	}
+	mode := node.Stale
 	if r.Form.Get("stale") != "true" {
-		err := h.awaitLeader(ctx)
-		if err == nil {
-			_, err = h.node.Read(ctx)
-		}
-		if errors.Is(err, raft.ErrFailed) || errors.Is(err, raft.ErrStopped) {
-			return nil, err // a member that no longer runs takes no stale backup either
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%w; with stale=true the backup has what this member has applied", err)
+		mode = node.ReadIndex
+		if err := h.awaitLeader(ctx); errors.Is(err, raft.ErrNoLeader) {
+			return nil, adviseStale(err)
 		}
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
@@ -160,8 +156,15 @@ func (h *handler) backup(
 	if r.Form.Get("diverged") == "true" {
 		backup = h.node.BackupDiverged
 	}
-	_, err := backup(ctx, out)
+	_, err := backup(ctx, out, node.Mode(mode))
+	if errors.Is(err, callerr.ErrOnlyStaleBackup) {
+		err = adviseStale(err)
+	}
 	return nil, out.end(r, err)
+}
+
+func adviseStale(err error) error {
+	return fmt.Errorf("%w; with stale=true the backup has what this member has applied", err)
 }
 
 // body streams a response body, and records whether anything was written.

@@ -99,7 +99,7 @@ func TestFounderThatLostItsDiskDoesNotPassOffItsEmptyState(t *testing.T) {
 	slow.Test(t)
 	for name, call := range map[string]func(context.Context, *node.Node) error{
 		"Backup": func(ctx context.Context, n *node.Node) error {
-			_, err := n.Backup(ctx, io.Discard)
+			_, err := n.Backup(ctx, io.Discard, node.Mode(node.Stale))
 			return err
 		},
 		"AtLeast": func(ctx context.Context, n *node.Node) error {

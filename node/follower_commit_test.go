@@ -12,7 +12,6 @@ import (
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 )
 
 // withFollowerCommit runs a test on voters that are 40 ms apart.
@@ -89,10 +88,5 @@ func TestLeaderMissesNoCommitOfAFollower(t *testing.T) {
 			got = append(got, e.Index)
 		}
 		require.Equal(t, []raft.Index{i}, got)
-
-		write()
-		r.setLinks(transport.Link{Cut: true})
-		_, err = r.lead.Backup(within(t, time.Second/2), io.Discard)
-		require.NoError(t, err, "a backup needs no quorum")
 	})
 }

@@ -35,9 +35,6 @@ func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 				n := members[g]
 				err := n.needLeader(ctx)
 				if err == nil {
-					_, err = n.Read(ctx)
-				}
-				if err == nil {
 					_, err = n.Backup(ctx, w)
 				}
 				if err != nil && n.replica.Deleted() {

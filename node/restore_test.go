@@ -18,7 +18,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// backup returns a backup of what a member has applied.
+// backup returns a backup from a member.
 func (c *cluster) backup(n *node.Node) []byte {
 	c.t.Helper()
 	var b bytes.Buffer

@@ -41,3 +41,7 @@ func (e QueryMismatch) Unwrap() error { return e.Err }
 
 // ErrUndelivered is typed.ErrUndelivered.
 var ErrUndelivered = errors.New("events may be undelivered")
+
+// ErrOnlyStaleBackup is part of the error of a backup whose member could not confirm that its state is current. Package admin
+// adds the parameter that asks for a stale backup.
+var ErrOnlyStaleBackup = errors.New("this member may lack acknowledged writes, so it can take only a stale backup")

@@ -90,8 +90,6 @@ type Readable struct {
 	// WallOffset is the expected difference between the wall clock and the monotonic clock. It detects a suspended
 	// machine: if the actual difference is off by more than ClockTolerance, the other fields are invalid.
 	WallOffset int64
-	// Offered is the highest index that this leader has offered a follower to commit, or 0.
-	Offered raft.Index
 }
 
 // Role is a member's Raft state, such as follower or leader (§5.1).

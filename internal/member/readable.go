@@ -23,7 +23,6 @@ type Readable struct {
 	committed  atomic.Uint64
 	freshAt    atomic.Int64
 	freshIndex atomic.Uint64
-	offered    atomic.Uint64
 }
 
 // Start sets how far the wall clock may deviate from the monotonic clock before leases are distrusted. Call it before
@@ -42,9 +41,6 @@ func (r *Readable) Publish(now *core.Readable) {
 		r.freshAt.Store(0)
 	}
 	r.wallOffset.Store(now.WallOffset)
-	if r.Offered() != now.Offered {
-		r.offered.Store(uint64(now.Offered))
-	}
 	r.committed.Store(uint64(now.Committed))
 	r.leaseEnd.Store(int64(now.LeaseEnd))
 	// Keep r.freshIndex when r.freshAt is being cleared. A concurrent reader may have loaded the old r.freshAt, and
@@ -81,9 +77,6 @@ func (r *Readable) agree(offset int64, now time.Duration, wall time.Time) bool {
 func (r *Readable) LeaseLeft(now time.Duration) time.Duration {
 	return max(time.Duration(r.leaseEnd.Load())-now, 0)
 }
-
-// Offered returns the highest index that this leader has offered a follower to commit, or 0.
-func (r *Readable) Offered() raft.Index { return raft.Index(r.offered.Load()) }
 
 // Committed returns the commit index. A leader updates this value before it sends the index to any follower.
 func (r *Readable) Committed() raft.Index { return raft.Index(r.committed.Load()) }

@@ -15,6 +15,8 @@ import (
 
 // breaks are the changes that can break a program that follows the manual. The changelog gives the step for each.
 var breaks = []string{
+	"./node.(*Node).Backup: changed from func(context.Context, io.Writer) (github.com/jraft-go/jraft/raft.SnapshotMeta, error) to func(context.Context, io.Writer, ...ReadOption) (github.com/jraft-go/jraft/raft.SnapshotMeta, error)",
+	"./node.(*Node).BackupDiverged: changed from func(context.Context, io.Writer) (github.com/jraft-go/jraft/raft.SnapshotMeta, error) to func(context.Context, io.Writer, ...ReadOption) (github.com/jraft-go/jraft/raft.SnapshotMeta, error)",
 	"./node.Changing: removed",
 	"./node.PeerStatus.LostLog: removed",
 	"./node.PeerStatus.Snapshot: removed",

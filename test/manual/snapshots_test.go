@@ -45,9 +45,6 @@ func TestSnapshot(t *testing.T) {
 
 func backUp(ctx context.Context, n *node.Node, file io.Writer) error {
 	// readme:begin
-	if _, err := n.Read(ctx); err != nil { // catch up, so that the backup has every acknowledged write
-		return err
-	}
 	_, err := n.Backup(ctx, file)
 	// readme:end
 	return err

@@ -299,9 +299,7 @@ func (w *world) backUp(ctx context.Context) (err error) {
 	case hosts:
 		err = m.process.Load().host.Backup(ctx, &out)
 	default:
-		if _, err = n.Read(ctx); err == nil {
-			_, err = n.Backup(ctx, &out)
-		}
+		_, err = n.Backup(ctx, &out)
 	}
 	w.backup = out.Bytes()
 	return err

@@ -387,9 +387,7 @@ func (r *storageRun) takeBackup(m *shopMember, d dice) {
 	var data bytes.Buffer
 	var meta raft.SnapshotMeta
 	err := r.call(m, d, "a backup", func(ctx context.Context, n *node.Node) (err error) {
-		if _, err = n.Read(ctx); err == nil {
-			meta, err = n.Backup(ctx, &data)
-		}
+		meta, err = n.Backup(ctx, &data)
 		return err
 	})
 	if err != nil || !r.learnTip() {
