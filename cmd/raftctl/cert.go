@@ -109,9 +109,8 @@ func namesIn(dir string) (n names, err error) {
 // cleaned returns the names as peers will look for them: without spaces, ports or brackets.
 func (n names) cleaned() (names, error) {
 	n = names{strings.TrimSpace(n.cluster), cli.Items(n.ids...), cli.Items(n.hosts...)}
-	if n.cluster == "" || len(n.ids) == 0 || len(n.hosts) == 0 {
-		return n, cli.Failed(errors.New("a certificate names the cluster, a member and its host"),
-			"use --cluster and --id with Options.Cluster and Options.ID, and --host")
+	if len(n.ids) == 0 || len(n.hosts) == 0 {
+		return n, cli.Failed(errors.New("a certificate names a member and its host"), "use --id with Options.ID, and --host")
 	}
 	err := raft.ValidateCluster(n.cluster)
 	for _, id := range n.ids {
@@ -120,7 +119,7 @@ func (n names) cleaned() (names, error) {
 	if err != nil {
 		return n, cli.Failed(err, "correct --id or --cluster")
 	}
-	if slices.Contains(strings.Split(n.cluster, "."), "") {
+	if n.cluster != "" && slices.Contains(strings.Split(n.cluster, "."), "") {
 		return n, cli.Failed(fmt.Errorf("the URI in a certificate can't hold the cluster id %q, because it "+
 			"has a dot at its beginning or end, or two in a row", n.cluster),
 			"correct --cluster. If that is the id, use certificates of your own, and WithIdentity")
@@ -143,11 +142,17 @@ func (n names) cleaned() (names, error) {
 func (t *tool) certificateCommand() *cobra.Command {
 	var n names
 	var v validity
-	c := &cobra.Command{Use: "member DIR", Args: cobra.ExactArgs(1),
+	var c *cobra.Command
+	c = &cobra.Command{Use: "member DIR", Args: cobra.ExactArgs(1),
 		Short: "Create the certificate of a member: tls.crt, tls.key and ca.crt in DIR",
 		Example: `  raftctl cert member tls/n1 --authority authority.pem --cluster bank --id n1 ` +
 			`--host n1.example.com`,
 		RunE: cli.Action(func(_ context.Context, args []string) error {
+			// A certificate for the wrong cluster would be noticed only after the restart of all members.
+			if !c.Flags().Changed("cluster") {
+				return cli.Failed(errors.New("a certificate names the cluster"),
+					"use --cluster with Options.Cluster of the members, or --cluster= if they set none")
+			}
 			n, err := n.cleaned()
 			if err != nil {
 				return err
@@ -158,10 +163,10 @@ func (t *tool) certificateCommand() *cobra.Command {
 			return t.makeCertificate(args[0], n, v)
 		})}
 	f := c.Flags()
-	f.StringVar(&n.cluster, "cluster", "", "Options.Cluster of the members")
+	f.StringVar(&n.cluster, "cluster", "", "Options.Cluster of the members; --cluster= if they set none")
 	f.StringSliceVar(&n.ids, "id", nil, "the id of the member; several with commas, if members share a certificate")
 	f.StringSliceVar(&n.hosts, "host", nil, "the name or IP address that other members dial")
-	for _, name := range []string{"cluster", "id", "host"} {
+	for _, name := range []string{"id", "host"} {
 		_ = c.MarkFlagRequired(name)
 	}
 	return v.flags(c)

@@ -97,6 +97,10 @@ func uriNames(s *tls.ConnectionState, cluster string) (ids []raft.PeerID, err er
 			ids = append(ids, raft.PeerID(u.Path[1:]))
 		}
 	}
+	if len(ids) == 0 && cluster == "" {
+		return nil, fmt.Errorf("need a URI name raft:///<peer id>, because the group has no cluster id, has %v; "+
+			"use raftctl cert member --cluster=", s.PeerCertificates[0].URIs)
+	}
 	// Keep the cluster ID out of the error below, because the unauthenticated peer may see it.
 	if len(ids) == 0 {
 		return nil, fmt.Errorf("need a URI name raft://<this cluster>/<peer id>, has %v",
