@@ -129,8 +129,7 @@ func TestClientsAuthorityMakesNoMembers(t *testing.T) {
 		"own certificate is old": {trustsBoth, WithTLS(expired, expired)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var logs meshtest.Log
-			b := open(t, local, withEchoServer(t, c.creds), c.tls, WithLogger(logs.Logger()))
+			b := open(t, local, withEchoServer(t, c.creds), c.tls)
 			in := meshtest.Member(t, b, "c", "B")
 			meshtest.Serving(t, b, meshtest.ChunkOf(1))
 			ofClient := configOf(t, certstest.Member(t, clients, "A"), members)
@@ -150,13 +149,12 @@ func TestClientsAuthorityMakesNoMembers(t *testing.T) {
 
 			ofMember := configOf(t, certstest.Member(t, members, "A"), members)
 			meshtest.Arrives(t, open(t, local, WithCluster("c"), WithTLS(ofMember, ofMember)), b.Addr(), in)
-			require.Zero(t, logs.Count("can make members"))
 		})
 	}
 }
 
 // The members' client certificates come from an authority that only the application's server knows.
-func TestUnrelatedAuthoritiesAreNotEnforced(t *testing.T) {
+func TestAuthorityThatOnlyTheServerKnowsMakesNoMembers(t *testing.T) {
 	ofServers, ofMembers := certstest.Authority(t, nil, year), certstest.Authority(t, nil, year)
 	asServer := configOf(t, certstest.Member(t, ofServers, "B"), ofMembers)
 	asClient := configOf(t, certstest.Member(t, ofMembers, "B"), ofServers)
@@ -171,15 +169,21 @@ func TestUnrelatedAuthoritiesAreNotEnforced(t *testing.T) {
 		"none":      WithTLS(systemRoots, systemRoots),
 	} {
 		t.Run(name, func(t *testing.T) {
-			var logs meshtest.Log
-			b := openWith(t, checksOften, withEchoServer(t, credentials.NewTLS(asServer)), option, WithLogger(logs.Logger()))
+			b := open(t, local, withEchoServer(t, credentials.NewTLS(asServer)), option)
+			meshtest.Member(t, b, "c", "B")
 			ofA := configOf(t, certstest.Member(t, ofMembers, "A"), ofServers)
 
-			meshtest.Arrives(t, open(t, local, WithCluster("c"), WithTLS(ofA, ofA)), b.Addr(), meshtest.Member(t, b, "c", "B"))
+			_, err := meshtest.Fetch(open(t, local, WithCluster("c"), WithTLS(ofA, ofA)), b.Addr())
 
-			require.Equal(t, 1, logs.Count("can make members"))
+			require.ErrorIs(t, err, mesh.ErrIdentity)
+			require.ErrorContains(t, err, "ClientCAs")
 		})
 	}
+	t.Run("until the transport gets it", func(t *testing.T) {
+		b := open(t, local, withEchoServer(t, credentials.NewTLS(asServer)), WithTLS(asServer, asClient))
+		ofA := configOf(t, certstest.Member(t, ofMembers, "A"), ofServers)
+		meshtest.Arrives(t, open(t, local, WithCluster("c"), WithTLS(ofA, ofA)), b.Addr(), meshtest.Member(t, b, "c", "B"))
+	})
 }
 
 // The members change their authority. The pools that the transport was given still have only the old one.

@@ -3,7 +3,6 @@ package mesh
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,40 +23,6 @@ func memberAuthorities(server, client *tls.Config) (pools []*x509.CertPool) {
 		pools = append(pools, client.RootCAs)
 	}
 	return pools
-}
-
-// enforces reports whether only the authorities in pools may make members. Programs with credentials of their own may
-// have passed unrelated authorities to the transport, or none. So their authorities are enforced only if one of them
-// has signed own, the chain with which this process dials.
-func (t *Transport) enforces(pools []*x509.CertPool, own certs.Chain) bool {
-	if t.ownsCredentials.Load() {
-		return true
-	}
-	return own != nil && slices.ContainsFunc(pools, func(pool *x509.CertPool) bool {
-		// Ignore all other errors, so that the authorities are still enforced after own has expired.
-		_, err := own.Paths(pool, time.Now())
-		_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
-		return !unknown
-	})
-}
-
-// checkAuthorities warns if the transport does not enforce its authorities, before any peer has shown that. It leaves out
-// the files of [WithTLSFiles], which have a warning of their own, and may yet be taken over by the server's credentials.
-func (t *Transport) checkAuthorities(server, client *tls.Config) {
-	if !t.o.SharesServer || t.o.files != nil {
-		return
-	}
-	if own := t.clientChain(client); own != nil && !t.enforces(memberAuthorities(server, client), own) {
-		t.warnOfAuthorities()
-	}
-}
-
-func (t *Transport) warnOfAuthorities() {
-	t.warnedAuthorities.Do(func() {
-		t.o.Logger.Warn(t.o.name + ": every authority that the server given to WithServer trusts can make members, " +
-			"because the transport's own authorities have not signed the certificate of this process; put the " +
-			"members' authorities into the third file of WithTLSFiles, or into ClientCAs of WithTLS")
-	})
 }
 
 // identifyIncoming is [Options.identify] for a peer that has dialed this process.
@@ -96,23 +61,21 @@ func (t *Transport) verifyMember(state *tls.ConnectionState) ([][]*x509.Certific
 			continue
 		}
 		if len(state.VerifiedChains) == 0 {
-			return nil, nil // WithIdentity promises no chains if crypto/tls has verified none
+			return nil, nil // The function of WithIdentity gets chains only if crypto/tls has verified some.
 		}
 		return paths, nil
 	}
 	// The decision depends on this process's own certificate, which a callback has not shown before the first dial.
-	if len(pools) > 0 && client.GetClientCertificate != nil && t.chosen.Load() == nil {
+	if client.InsecureSkipVerify && client.GetClientCertificate != nil && t.chosen.Load() == nil {
 		if err := t.askForClientChain(client); err != nil {
 			return nil, err
 		}
 	}
-	switch own := t.clientChain(client); {
-	case !t.enforces(pools, own):
-		t.warnOfAuthorities()
-	case !isTrustedAsServer(client, *state, state.PeerCertificates) || !isTrustedAsServer(client, *state, own):
-		// Functions that refuse the certificate with which this process dials know the authority of the servers, which
-		// need not be that of the members.
-		return nil, fmt.Errorf("the members' authorities don't accept it: %w", refusal)
+	// Functions that refuse the certificate with which this process dials know the authority of the servers, which
+	// need not be that of the members.
+	if !isTrustedAsServer(client, *state, state.PeerCertificates) || !isTrustedAsServer(client, *state, t.clientChain(client)) {
+		return nil, fmt.Errorf("the members' authorities don't accept it: %w. They are those in the third file of "+
+			"WithTLSFiles, or in ClientCAs and RootCAs of WithTLS, whichever others the server trusts", refusal)
 	}
 	return state.VerifiedChains, nil
 }
@@ -143,8 +106,7 @@ func isTrustedAsServer(client *tls.Config, state tls.ConnectionState, chain cert
 }
 
 // ShareFiles returns the source of the TLS configurations for a shared server that presents the certificate of
-// [WithTLSFiles], or nil if the transport does not have that option. From then on, the transport always enforces its
-// authorities.
+// [WithTLSFiles], or nil if the transport does not have that option.
 func (t *Transport) ShareFiles() TLSSource {
 	if t.o.files == nil {
 		return nil

@@ -18,7 +18,6 @@ func (t *Transport) watchCertificate() {
 		var first expiring
 		if server, client, err := t.o.TLS(); err == nil && client != nil {
 			first = t.firstExpiring(t.expiringAsClient(client), t.expiringAsServer(server, client.RootCAs))
-			t.checkAuthorities(server, client)
 		}
 		pause, expires := t.o.Times.Certificate, int64(0)
 		if first.problem != "" {
