@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/namespace"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -121,7 +122,7 @@ func TestLongBoltLogVotesOnAFullDisk(t *testing.T) {
 		}
 		vote("/log.db", 1, 1)
 		require.Empty(t, said.String())
-		prepare(t, disk, "cat log.db >copy.db")
+		namespace.Prepare(t, disk, "cat log.db >copy.db")
 		vote("/copy.db", 2, 2)
 		require.Contains(t, said.String(), copyWarning)
 		fill(t, disk)
@@ -142,7 +143,7 @@ func TestLongLogThatIsCopiedOnWrite(t *testing.T) {
 		n := start(t, alone(disk+"/n1"))
 		commit(t, n)
 		require.NoError(t, n.Stop(soon(t)))
-		prepare(t, disk, copies[name][1]+"; sync -f .")
+		namespace.Prepare(t, disk, copies[name][1]+"; sync -f .")
 
 		var said journal
 		o := alone(disk + "/n1")

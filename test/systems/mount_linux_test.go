@@ -4,62 +4,19 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-const childVariable = "JRAFT_OWN_MOUNTS"
+	"github.com/jraft-go/jraft/test/internal/namespace"
+)
 
 // isolated runs test as a subtest for each case, in a process whose mounts nobody else sees.
 func isolated(t *testing.T, cases []string, test func(t *testing.T, name string)) {
-	inNamespaces(t, syscall.CLONE_NEWNS, cases, test)
-}
-
-// inNamespaces runs test as a subtest for each case, in a process with the new namespaces that the flags name.
-func inNamespaces(t *testing.T, flags uintptr, cases []string, test func(t *testing.T, name string)) {
-	if os.Getenv("JRAFT_LONG") != "1" {
-		t.Skip("it mounts file systems: set JRAFT_LONG=1")
-	}
-	t.Parallel()
-	for _, name := range cases {
-		t.Run(name, func(t *testing.T) {
-			if os.Getenv(childVariable) == t.Name() {
-				test(t, name)
-				return
-			}
-			t.Parallel()
-			c := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=5m",
-				"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
-			c.Env = append(os.Environ(), childVariable+"="+t.Name(), "TMPDIR="+t.TempDir())
-			c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: flags}
-			out, err := c.CombinedOutput()
-			if c.ProcessState == nil {
-				t.Skip("a namespace needs root:", err)
-			}
-			require.NoError(t, err, "%s", out)
-			if _, reason, skipped := strings.Cut(string(out), cannot); skipped {
-				reason, _, _ = strings.Cut(reason, "\n")
-				t.Skip(cannot + reason)
-			}
-			require.Contains(t, string(out), "--- PASS: "+t.Name())
-		})
-	}
-}
-
-const cannot = "this machine can't do "
-
-// prepare runs a script in a directory, and skips the test if that fails.
-func prepare(t *testing.T, dir, script string) {
-	c := exec.Command("sh", "-ec", script)
-	c.Dir, c.Env = dir, append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Skipf("%s%q: %q", cannot, script, out)
-	}
+	namespace.Run(t, syscall.CLONE_NEWNS, cases, test)
 }
 
 // mount returns a new file system, such as "xfs" or "overlay-on-btrfs".
@@ -76,7 +33,7 @@ func mount(t *testing.T, system string, mebibytes int) string {
 	} else if system == "tmpfs" {
 		script = fmt.Sprintf("mount -t tmpfs -o size=%dM none m", mebibytes)
 	}
-	prepare(t, top, "mkdir m; "+script)
+	namespace.Prepare(t, top, "mkdir m; "+script)
 	t.Cleanup(func() { require.NoError(t, syscall.Unmount(top+"/m", syscall.MNT_DETACH)) })
 	return top + "/m"
 }
@@ -94,7 +51,7 @@ func fill(t *testing.T, disk string) {
 		}
 	}
 	// A sync frees what was only reserved, and on btrfs the blocks that copies have replaced.
-	for before := int64(-1); end > before; prepare(t, disk, "sync -f .") {
+	for before := int64(-1); end > before; namespace.Prepare(t, disk, "sync -f .") {
 		before = end
 		for _, size := range []int{1 << 20, 64 << 10, 4 << 10} {
 			for b := make([]byte, size); ; end += int64(size) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/namespace"
 	"github.com/jraft-go/jraft/transport/tcptransport"
 )
 
@@ -26,7 +27,7 @@ func nameServer(t *testing.T, answer func(name string, ipv4 bool) byte) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(dir+"/resolv.conf", []byte("nameserver 127.0.0.1\n"+
 		"search shop.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"), 0o644))
-	prepare(t, dir, "mount --bind resolv.conf /etc/resolv.conf")
+	namespace.Prepare(t, dir, "mount --bind resolv.conf /etc/resolv.conf")
 	server, err := net.ListenPacket("udp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = server.Close() })

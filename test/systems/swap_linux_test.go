@@ -20,6 +20,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
+	"github.com/jraft-go/jraft/test/internal/namespace"
 	"github.com/jraft-go/jraft/transport/grpctransport"
 	"github.com/jraft-go/jraft/transport/tcptransport"
 )
@@ -34,7 +35,7 @@ func TestLongFollowersSwapTheirAddresses(t *testing.T) {
 		runMember(t, settings[0], raft.PeerID(settings[1]), settings[2])
 		return
 	}
-	inNamespaces(t, syscall.CLONE_NEWNS|syscall.CLONE_NEWNET, []string{"grpc", "tcp", "service"}, func(t *testing.T, kind string) {
+	namespace.Run(t, syscall.CLONE_NEWNS|syscall.CLONE_NEWNET, []string{"grpc", "tcp", "service"}, func(t *testing.T, kind string) {
 		s := newSubnet(t, kind)
 		for i := range byte(3) {
 			m := &container{id: fmt.Sprint("n", i+1), dir: t.TempDir(), host: 11 + i}
@@ -101,13 +102,12 @@ type container struct {
 	process *launch.Process
 }
 
-func (m *container) ip() string { return fmt.Sprint("10.9.0.", m.host) }
+func (m *container) ip() string { return namespace.IP(m.host) }
 
 func newSubnet(t *testing.T, kind string) *subnet {
 	s := &subnet{t: t, kind: kind}
-	prepare(t, t.TempDir(), `echo nameserver 10.9.0.1 >resolv.conf; mount --bind resolv.conf /etc/resolv.conf
-		command -v nsenter; ip link set lo up
-		ip link add hub address 02:00:00:00:00:01 type bridge; ip addr add 10.9.0.1/24 dev hub; ip link set hub up`)
+	namespace.Prepare(t, t.TempDir(), "echo nameserver 10.9.0.1 >resolv.conf; mount --bind resolv.conf /etc/resolv.conf")
+	namespace.MakeBridge(t)
 	server, err := net.ListenPacket("udp", "10.9.0.1:53")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = server.Close() })
@@ -126,17 +126,13 @@ func (s *subnet) updateNames() {
 	}
 }
 
-// start starts a member, and connects it to the bridge. The MAC address follows from the IP address, so that no cache of
-// neighbors is outdated.
+// start starts a member, and connects it to the bridge.
 func (s *subnet) start(m *container) {
 	test, _, _ := strings.Cut(s.t.Name(), "/")
 	cmd := launch.Self([]string{memberVariable + "=" + s.kind + " " + m.id + " " + m.dir, "GODEBUG=netdns=go"}, "-test.run=^"+test+"$")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	m.process = launch.Start(s.t, m.id, cmd)
-	prepare(s.t, m.dir, fmt.Sprintf(`ip link add %[1]s type veth peer name eth0 address 02:00:00:00:00:%02[2]x netns %[3]d
-		ip link set %[1]s master hub up
-		nsenter -t %[3]d -n sh -ec 'ip link set lo up; ip addr add %[4]s/24 dev eth0; ip link set eth0 up'`,
-		m.id, m.host, m.process.Pid(), m.ip()))
+	namespace.Connect(s.t, m.id, m.process.Pid(), m.host)
 	_, err := io.WriteString(m.process.Stdin, "the network is up\n")
 	require.NoError(s.t, err)
 	eventually(s.t, m.id+" serves", func() bool { _, ok := m.ask("GET", "/problems"); return ok })
@@ -144,7 +140,7 @@ func (s *subnet) start(m *container) {
 
 // kill removes the member's link first, so that its peers get no sign of its end.
 func (s *subnet) kill(m *container) {
-	prepare(s.t, m.dir, "ip link delete "+m.id)
+	namespace.Prepare(s.t, m.dir, "ip link delete "+m.id)
 	m.process.Kill()
 }
 
@@ -191,9 +187,9 @@ func runMember(t *testing.T, kind string, id raft.PeerID, dir string) {
 		require.NoError(t, service.RunMachine(context.Background(), config, stateless{}, memberRoutes))
 		return
 	case "grpc":
-		o.Transport, err = grpctransport.Listen(":7000", grpctransport.WithAdvertise(addr))
+		o.Transport, err = grpctransport.Listen(":7000", grpctransport.WithAdvertise(addr), grpctransport.WithPlaintext())
 	default:
-		o.Transport, err = tcptransport.Listen(":7000")
+		o.Transport, err = tcptransport.Listen(":7000", tcptransport.WithPlaintext())
 	}
 	require.NoError(t, err)
 	o.StateMachine = stateless{}
