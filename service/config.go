@@ -141,6 +141,9 @@ func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transpor
 	if c.TLS != "" {
 		own = append(own, tcptransport.WithTLSFiles(c.tlsFiles()))
 	}
+	if c.PlainRaft {
+		own = append(own, tcptransport.WithPlaintext())
+	}
 	if c.CompressRaft {
 		own = append(own, tcptransport.WithCompression())
 	}

@@ -141,6 +141,7 @@ func (t *NetworkTransport) listen(maxBytes int, log *slog.Logger) (namingTranspo
 	t.grpc, err = grpctransport.Listen(peerAddr(t.LocalAddr()),
 		grpctransport.WithListener(trackingListener{t.config.Stream, t}),
 		grpctransport.WithDialer(t.dial), grpctransport.WithLogger(log),
+		grpctransport.WithPlaintext(), // the program's StreamLayer decides on TLS
 		grpctransport.WithMaxMessageBytes(maxBytes),
 		grpctransport.WithQueueBytes(max(2*maxBytes, grpctransport.DefaultQueueBytes)))
 	return namingTransport{t.grpc, t}, err

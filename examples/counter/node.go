@@ -30,6 +30,7 @@ func runNode(ctx context.Context, args []string) error {
 	join := flags.Bool("join", false, "the group exists already: wait to be added to it")
 	secure := flags.Bool("tls", false,
 		"authenticate members with TLS; certificates are created in the directory tls beside --dir")
+	plain := flags.Bool("plain-raft", false, "let members talk beyond loopback without TLS")
 	child := flags.Bool("child", false, "stop when stdin is closed (used by the demonstration)")
 	flags.Func("http", "`id=host:port,...` where members serve clients, if not 1000 above their port",
 		func(list string) (err error) {
@@ -67,6 +68,8 @@ func runNode(ctx context.Context, args []string) error {
 			return err
 		}
 		o.TLS = grpctransport.WithTLSFiles(c.own, c.own, c.authority)
+	} else if *plain {
+		o.TLS = grpctransport.WithPlaintext()
 	}
 	if *child {
 		// Ctrl-C in a terminal reaches both the demonstration and its members. Ignore it, because the demonstration

@@ -94,8 +94,8 @@ func listen(c *service.Config) (*grpctransport.Transport, error) {
 		file := func(name string) string { return filepath.Join(c.TLS, name) }
 		options = append(options,
 			grpctransport.WithTLSFiles(file("tls.crt"), file("tls.key"), file("ca.crt")))
-	} else if !c.PlainRaft {
-		return nil, errors.New("--plain-raft=false needs --tls")
+	} else if c.PlainRaft {
+		options = append(options, grpctransport.WithPlaintext())
 	}
 	return grpctransport.Listen(cmp.Or(c.Listen, c.Addr), options...)
 }

@@ -21,6 +21,7 @@ import (
 
 var (
 	id        = flag.String("id", "", "this member's permanent name")
+	cluster   = flag.String("cluster", "settings", "the permanent name of this deployment")
 	raftAddr  = flag.String("addr", "127.0.0.1:7001", "the address for other members")
 	httpAddr  = flag.String("http", "127.0.0.1:8001", "the address for clients")
 	peerList  = flag.String("peers", "", "the group's first voters, as ID=ADDRESS,...")
@@ -47,7 +48,7 @@ func run() error {
 
 	s := &store{values: map[string]string{}}
 	options := node.Options{
-		ID: raft.PeerID(*id), Dir: "data/" + *id, Peers: peers,
+		ID: raft.PeerID(*id), Cluster: *cluster, Dir: "data/" + *id, Peers: peers,
 		StateMachine: s, Transport: transport, Bootstrap: node.BootstrapNever,
 	}
 	if *bootstrap {

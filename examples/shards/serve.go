@@ -46,6 +46,7 @@ func serve(ctx context.Context, args []string) (err error) {
 	flags.StringVar(&s.layoutFile, "layout", "layout.json", "`file` that lists the processes")
 	bootstrap := flags.Bool("bootstrap", false, "bootstrap the shards: for the cluster's first start only")
 	secrets := flags.String("tls", "", "`directory` with tls.crt, tls.key and ca.crt")
+	plain := flags.Bool("plain-raft", false, "let processes talk beyond loopback without TLS")
 	attached := flags.Bool("attached", false, "stop when the standard input is closed")
 	_ = flags.Parse(args)
 	var warnings []string
@@ -67,6 +68,9 @@ func serve(ctx context.Context, args []string) (err error) {
 		file := func(name string) string { return filepath.Join(*secrets, name) }
 		options = append(options,
 			grpctransport.WithTLSFiles(file("tls.crt"), file("tls.key"), file("ca.crt")))
+	}
+	if *plain {
+		options = append(options, grpctransport.WithPlaintext())
 	}
 	transport, err := grpctransport.Listen(s.self.Raft, options...)
 	if err != nil {

@@ -9,8 +9,7 @@
 //	...
 //	n, err := node.Start(node.Options{Cluster: "orders", Transport: t, ...})
 //
-// Without TLS, anybody who reaches the port can act as a member, and read and change all
-// data. Do that only on loopback, or in a network that nobody else reaches.
+// Beyond loopback, Listen needs TLS or [WithPlaintext].
 //
 // # Connections
 //

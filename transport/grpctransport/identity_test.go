@@ -69,32 +69,23 @@ func TestEveryTLSConfigurationRequiresCertificates(t *testing.T) {
 	require.NoError(t, checkHealth(t, b.Addr(), meshtest.TLS(t, "c", "A").Client))
 }
 
-func TestListeningWithoutTLSIsLogged(t *testing.T) {
-	for _, c := range []struct {
-		addr  string
-		opts  []Option
-		warns int
-	}{
-		{"0.0.0.0:0", nil, 1},
-		{"[::]:0", nil, 1},
-		{local, nil, 0},
-		{"[::1]:0", nil, 0},
-		{"0.0.0.0:0", []Option{WithTLS(meshtest.TLS(t, "c", "B").Both())}, 0},
-	} {
-		var logs meshtest.Log
-		open(t, c.addr, append(c.opts, WithLogger(logs.Logger()), WithAdvertise("b:1"))...)
-		require.Equal(t, c.warns, logs.Count("level=WARN"), "%+v", c)
-		require.Equal(t, c.warns, logs.Count("WithTLS"), "%+v", c)
-	}
-	// The warning is logged even without WithLogger.
+func TestSharedServerBeyondLoopbackNeedsTLS(t *testing.T) {
+	server := grpc.NewServer(ServerOptions(DefaultMaxMessageBytes)...)
+	_, err := Listen(":0", WithServer(server), WithLogger(nil))
+	require.ErrorContains(t, err, "WithPlaintext")
+	open(t, ":0", WithServer(server), WithPlaintext())
+	server.Stop()
+}
+
+func TestWarningsAreLoggedWithoutWithLogger(t *testing.T) {
 	var logs meshtest.Log
 	before := slog.Default()
 	defer slog.SetDefault(before)
 	slog.SetDefault(slog.New(slog.NewTextHandler(&logs, nil)))
-	unconfigured, err := Listen("0.0.0.0:0")
+	open(t, ":0", WithPlaintext(), WithLogger(nil))
+	unconfigured, err := Listen(":0", WithPlaintext())
 	require.NoError(t, err)
-	defer unconfigured.Close()
-	open(t, "0.0.0.0:0", WithLogger(nil))
-	require.Equal(t, 1, logs.Count("WithTLS"))
+	require.NoError(t, unconfigured.Close())
+	require.Equal(t, 1, logs.Count("WithAdvertise"))
 	require.Zero(t, logs.Count("level=INFO"))
 }

@@ -83,9 +83,8 @@ func WithCluster(id string) Option {
 // checks names and expiry, and uses only ClientCAs of the server configuration: a peer's certificate must come from an
 // authority in there, or in RootCAs of the client configuration. A client configuration with InsecureSkipVerify may also
 // accept it by its own verification functions. Those must also accept the certificate with which this process dials, and
-// must verify signatures, which the transport tests by passing them damaged copies. If none of the authorities in
-// ClientCAs and RootCAs has signed this process's own certificate, the transport logs a warning, and accepts every
-// authority that the application's server trusts.
+// must verify signatures, which the transport tests by passing them damaged copies. No other authority that the
+// application's server trusts makes a member.
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }
@@ -178,6 +177,13 @@ func WithLogger(l *slog.Logger) Option {
 // the authorities. A server given to [WithServer] follows the files only if it has [ServerCredentials].
 func WithTLSFiles(certificate, key, authorities string) Option {
 	return shared(mesh.WithTLSFiles(certificate, key, authorities))
+}
+
+// WithPlaintext lets [Listen] serve beyond loopback without TLS, which it otherwise refuses. Whoever reaches the port can then
+// act as a member, and read and change all data. So use it only on a network that nobody else reaches, or if your listener or
+// a service mesh authenticates the peers. It has no effect beside TLS.
+func WithPlaintext() Option {
+	return shared(mesh.WithPlaintext())
 }
 
 // WithListener accepts connections from l instead of opening a port, for example from a Unix socket, or from a

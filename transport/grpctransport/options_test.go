@@ -85,12 +85,8 @@ func TestUnspecifiedAddressIsLogged(t *testing.T) {
 		{":0", "[fe80::1%eth0]:9000", 0},
 	} {
 		var logs meshtest.Log
-		tr := open(t, c.addr, WithAdvertise(c.advertise), WithLogger(logs.Logger()))
-		warns := c.warns
-		if !tr.listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
-			warns++ // of TLS, see TestListeningWithoutTLSIsLogged
-		}
-		require.Equal(t, warns, logs.Count("level=WARN"), "%+v", c)
+		tr := open(t, c.addr, WithAdvertise(c.advertise), WithPlaintext(), WithLogger(logs.Logger()))
+		require.Equal(t, c.warns, logs.Count("level=WARN"), "%+v", c)
 		require.Equal(t, c.warns, logs.Count("WithAdvertise"), "%+v", c)
 		require.NotEmpty(t, tr.Addr())
 	}

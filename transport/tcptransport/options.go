@@ -143,6 +143,13 @@ func WithTLSFiles(certificate, key, authorities string) Option {
 	return shared(mesh.WithTLSFiles(certificate, key, authorities))
 }
 
+// WithPlaintext lets [Listen] serve beyond loopback without TLS, which it otherwise refuses. Whoever reaches the port can then
+// act as a member, and read and change all data. So use it only on a network that nobody else reaches, or if your listener or
+// a service mesh authenticates the peers. It has no effect beside TLS.
+func WithPlaintext() Option {
+	return shared(mesh.WithPlaintext())
+}
+
 // WithListener accepts connections from l instead of opening a port, for example from a Unix socket, or from a
 // multiplexer that shares a port with other protocols. Peers need a matching [WithDialer]. The default for
 // [WithAdvertise] is then the address given to [Listen] or, if that is empty, the address of l.

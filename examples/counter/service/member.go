@@ -28,7 +28,7 @@ type Options struct {
 	Dir string
 	// Peers are the initial members, the same list on all of them. Without Peers, the member waits to be added.
 	Peers []raft.Peer
-	// TLS makes members authenticate each other. Without it, they trust whoever reaches the port.
+	// TLS makes members authenticate each other. Beyond loopback, it must be set, if only to grpctransport.WithPlaintext.
 	TLS grpctransport.Option
 	// Dial connects to other members. The demonstration uses it to cut links. If it is nil, plain TCP is dialed.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)

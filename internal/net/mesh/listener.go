@@ -1,16 +1,43 @@
 package mesh
 
 import (
+	"errors"
+	"fmt"
 	"net"
 	"sync"
+
+	"github.com/jraft-go/jraft/internal/address"
 )
 
 // openListener returns the application's listener, or opens a port.
 func (o *Options) openListener(addr string) (net.Listener, error) {
-	if o.listener == nil {
-		return net.Listen("tcp", addr)
+	if o.listener != nil {
+		if err := o.checkExposure(o.listener.Addr()); err != nil {
+			return nil, err
+		}
+		return &closableListener{Listener: o.listener, closed: make(chan struct{})}, nil
 	}
-	return &closableListener{Listener: o.listener, closed: make(chan struct{})}, nil
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	// Only the listener knows what a name has resolved to. It has accepted no connection yet.
+	if err := o.checkExposure(l.Addr()); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// checkExposure refuses a listener that other machines can reach without TLS, unless the program has asked for that. An address
+// that is no host and port, such as that of a Unix socket, is taken to be local.
+func (o *Options) checkExposure(a net.Addr) error {
+	host, _, err := net.SplitHostPort(a.String())
+	if o.TLS != nil || o.plaintext || err != nil || a.Network() == "unix" || address.IsLoopback(host) {
+		return nil
+	}
+	return fmt.Errorf("%s is beyond loopback, and without TLS whoever reaches it can read and change all data: "+
+		"use WithTLSFiles, or WithPlaintext on a network that only members reach. A group that runs without TLS needs "+
+		"WithPlaintext until all its members restart with TLS", a)
 }
 
 // closableListener wraps the application's listener, and guarantees that Close unblocks Accept. Some listeners that

@@ -35,6 +35,7 @@ type Options struct {
 	MaxMessageBytes int
 	queueBytes      int
 	compression     bool
+	plaintext       bool
 	Logger          *slog.Logger
 	Times           Times
 	errs            []error // errors about invalid options, which New returns
@@ -193,6 +194,11 @@ func WithQueueBytes(n int) Option {
 // WithCompression compresses entries and snapshots for the peers that also have this option.
 func WithCompression() Option {
 	return func(o *Options) { o.compression = true }
+}
+
+// WithPlaintext allows a listener beyond loopback without TLS.
+func WithPlaintext() Option {
+	return func(o *Options) { o.plaintext = true }
 }
 
 // WithLogger sets the logger.

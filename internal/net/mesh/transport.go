@@ -39,7 +39,6 @@ type Transport struct {
 	badConnections    atomic.Uint64
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
-	warnedAuthorities sync.Once
 	verified          verifiedConnections
 	// retries counts the recent calls of retrySoon, so that a burst of calls can share one reset of the reconnect
 	// backoff.
@@ -105,11 +104,6 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	default:
 		t.addr = listener.Addr().String()
 	}
-	if o.TLS == nil && !isLoopback(listener.Addr()) {
-		o.Logger.Warn(o.name+": peers are not authenticated: anybody who reaches this port can "+
-			"read and change all data. Use WithTLSFiles, or let only members reach the port",
-			"addr", listener.Addr().String())
-	}
 	if isUnspecified(t.Addr()) {
 		o.Logger.Warn(o.name+": peers can't dial this address; set WithAdvertise to one that "+
 			"they can", "addr", t.Addr())
@@ -138,13 +132,6 @@ func (t *Transport) CheckAddr(addr string) error {
 		return address.CheckText(addr)
 	}
 	return address.CheckTCP(addr)
-}
-
-// isLoopback reports whether only this machine reaches an address.
-func isLoopback(a net.Addr) bool {
-	tcp, ok := a.(*net.TCPAddr)
-	_, unix := a.(*net.UnixAddr)
-	return unix || (ok && tcp.IP.IsLoopback())
 }
 
 // isUnspecified reports whether an address has no host that peers can dial.
