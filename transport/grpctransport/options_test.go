@@ -2,7 +2,6 @@ package grpctransport
 
 import (
 	"crypto/tls"
-	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
