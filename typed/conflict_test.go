@@ -47,7 +47,7 @@ func TestConflictingCanaryStopsBeforeItAppliesOrReports(t *testing.T) {
 
 			g.requireConflict(2, c.says)
 			require.Zero(t, bridge.MachineOf(canary).Runs())
-			require.Len(t, g.nodes[0].Status().Configuration.Schemas, 1, "a leader of release 9 would refuse all commands")
+			require.Len(t, g.nodes[0].Status().Configuration.Schemas, 1)
 			must(old.order(t.Context(), g.nodes[0], longerChoreOrder{ID: 2}, "2"))
 			g.start(old.NewMachine, 2)
 			g.requireSound()

@@ -295,7 +295,7 @@ func (f *fleet) bootstrapWithoutOldSeeds() {
 	f.restoreOldest()
 }
 
-// holdVersion replaces the cluster with one whose directory group stays at its first version.
+// holdVersion replaces the cluster with one whose processes have the option HoldVersion.
 func (f *fleet) holdVersion() {
 	f.configure(func(s *settings) { s.HoldVersion = true })
 	f.loseAllDisks()
