@@ -39,8 +39,6 @@ func ExampleLaunch() {
 		defer t.Close()
 		pilot, err := autopilot.Launch(ctx, node.Options{
 			ID: raft.PeerID(id), Dir: filepath.Join(dir, id), StateMachine: empty{}, Transport: t,
-			// In production, use node.BootstrapNever, and run "raftctl bootstrap" once.
-			Bootstrap:       node.BootstrapIfEmpty,
 			ElectionTimeout: 200 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 		}, autopilot.Options{
 			Seeds:  []string{"n1:7000", "n2:7000", "n3:7000"},

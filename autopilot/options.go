@@ -44,9 +44,8 @@ type Options struct {
 	// Expect is the number of machines that bootstrap the group as its initial voters. If it is 0, this machine only
 	// joins an existing group.
 	//
-	// In production, also set [node.BootstrapNever], and call [Pilot.Bootstrap] once to create the group. Automatic
-	// bootstrapping has a risk: if seed machines lose their disks and can't reach the existing group, they create a
-	// second one.
+	// Machines bootstrap by themselves only if node.Options.Bootstrap allows it, which by default it does only on one machine;
+	// see [node.BootstrapDefault]. Otherwise call [Pilot.Bootstrap] once to create the group.
 	Expect int
 	// Admit decides whether a machine may bootstrap the group, join it, or change its address. Return an error to
 	// reject the machine. Admit is required if Seeds or SeedName is set. Every machine calls it, often and
@@ -161,6 +160,14 @@ func (o *Options) checkSeedName(check func(addr string) error) error {
 		return err
 	}
 	return address.CheckHost(host)
+}
+
+// seedAddrs returns the seeds as the options give them, without a lookup.
+func (o *Options) seedAddrs() []string {
+	if o.SeedName != "" {
+		return []string{o.SeedName}
+	}
+	return o.Seeds
 }
 
 // seeds returns the addresses of the seeds now.

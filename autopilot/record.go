@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -73,4 +74,10 @@ func hasLog(o *node.Options) bool {
 	}
 	stored, err := store.Load(o.Group)
 	return err != nil || !stored.Empty()
+}
+
+// hadLog reports whether the directory of a member without a log shows that the member has had one.
+func hadLog(o *node.Options, log *slog.Logger) bool {
+	dir := datadir.Dir{Path: o.Dir, Member: transport.Member{Cluster: o.Cluster, Group: o.Group, ID: o.ID}, Logger: log}
+	return dir.TrackStores(datadir.Stores{Log: o.Store, Snapshots: o.Snapshots}).HasHadEntries()
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -166,6 +167,34 @@ func TestBootstrapNeverRequiresAnExplicitBootstrap(t *testing.T) {
 		r.start("n2")
 		r.start("n3")
 		require.ErrorContains(t, c.Create(r.within(30*time.Second), "acme"), "raftctl bootstrap")
+
+		require.NoError(t, c.pilot.Bootstrap(r.minute()))
+		require.NoError(t, c.Create(r.minute(), "acme"))
+	})
+}
+
+// betweenMachines hides that a transport is in memory.
+type betweenMachines struct{ transport.Transport }
+
+func TestProcessesOnSeveralMachinesWaitByDefault(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 0)
+		var all []*Cluster
+		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+			link := r.net.Transport(rigAddr(id))
+			defer link.Close()
+			c, err := Start(t.Context(), node.HostOptions{ID: id, Dir: t.TempDir(), Transport: betweenMachines{link}, Logger: logtest.Logger(t)},
+				tallyApp, Options{Seeds: []string{"n1:1", "n2:1", "n3:1"}, Admit: autopilot.AdmitAll})
+			require.NoError(t, err)
+			defer c.Stop(context.Background())
+			all = append(all, c)
+		}
+		c := all[0]
+
+		require.ErrorContains(t, c.Create(r.within(30*time.Second), "acme"), "n1:1 is not on loopback")
+		health, err := c.Health(r.within(time.Second))
+		require.Contains(t, fmt.Sprint(health, err), "n1:1 is not on loopback")
 
 		require.NoError(t, c.pilot.Bootstrap(r.minute()))
 		require.NoError(t, c.Create(r.minute(), "acme"))

@@ -31,10 +31,10 @@ type Options struct {
 	// Admit decides who may join; an error refuses. See [autopilot.AdmitAll]. A process that has
 	// joined may read, write and delete every group.
 	Admit func(autopilot.Applicant) error
-	// Bootstrap says whether processes without data may bootstrap a cluster when they find none. By default they do so
-	// once Options.Replicas processes are running. In production, use [node.BootstrapNever] and run "raftctl bootstrap"
-	// once. Otherwise seeds that have lost their disks can form a second cluster. A process that already stores groups
-	// of a cluster never bootstraps without "raftctl bootstrap".
+	// Bootstrap says whether processes without data may bootstrap a cluster when they find none. By default they may only on
+	// one machine, see [node.BootstrapDefault], and otherwise wait until you run "raftctl bootstrap" once. With
+	// [node.BootstrapIfEmpty], they bootstrap once Options.Replicas processes are running, and so do seeds that have lost their
+	// disks. A process that already stores groups of a cluster never bootstraps without "raftctl bootstrap".
 	Bootstrap node.BootstrapMode
 
 	// Replicas is how many voters each group has, including the directory group, which records the cluster's processes

@@ -116,6 +116,8 @@ func (r *rig) start(id raft.PeerID) *Cluster {
 	}
 	if h.Transport == nil {
 		h.Transport = r.net.Transport(rigAddr(id))
+	} else {
+		o.Bootstrap = cmp.Or(o.Bootstrap, node.BootstrapIfEmpty) // a wrapper hides that the transport is in memory
 	}
 	if r.holds {
 		h.Transport = withholding{h.Transport}

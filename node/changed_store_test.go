@@ -133,11 +133,19 @@ func TestDeliberateNewStart(t *testing.T) {
 				}
 				d.acknowledged = nil
 
-				d.startAll(program{log: kind})
+				// An unmounted volume looks the same, so the members wait, also after a restart.
+				for range 2 {
+					for _, id := range deployedIDs {
+						require.NoError(t, d.start(id, program{log: kind}))
+					}
+					_, err := d.members["n1"].WaitLeader(within(t, time.Minute))
+					require.ErrorContains(t, err, "its directory shows that it has had a log")
+					d.stopAll()
+				}
+				d.startAll(program{log: kind, bootstrap: node.BootstrapIfEmpty})
 
 				d.write()
 				require.Zero(t, d.lines.count("founds no group"))
-				require.Equal(t, 3, d.lines.count("this member has had a log"), "an unmounted volume looks the same")
 			})
 		})
 	}
@@ -361,7 +369,7 @@ func TestRecordFollowsANewGroupInTheSameStore(t *testing.T) {
 			d.remove(d.logPath(id, wrappedLog))
 		}
 		d.acknowledged = nil
-		d.startAll(program{log: wrappedLog})
+		d.startAll(program{log: wrappedLog, bootstrap: node.BootstrapIfEmpty})
 		d.write()
 		d.stop("n1")
 		require.NoError(t, os.WriteFile(d.dir("n1")+"/raft-stores", record, 0o600))
@@ -427,7 +435,7 @@ func TestOpenedSnapshotsPreventNoFounding(t *testing.T) {
 		require.NoError(t, d.start("n1", program{log: boltLog}))
 
 		require.Zero(t, d.lines.count("founds no group"))
-		require.Zero(t, d.lines.count("this member has had a log"))
+		require.Zero(t, d.lines.count("has had a log"))
 	})
 }
 

@@ -228,8 +228,12 @@ func (c *cluster) options(id raft.PeerID) node.Options {
 		Transport:       c.net.Transport(string(id) + ":1"),
 		ElectionTimeout: electionTimeout, Logger: c.log,
 	}
+	inMemory := o.Transport
 	if c.change != nil {
 		c.change(&o)
+	}
+	if o.Transport != inMemory && o.Bootstrap == node.BootstrapDefault {
+		o.Bootstrap = node.BootstrapIfEmpty // a wrapper hides that the transport is in memory
 	}
 	return o
 }

@@ -20,6 +20,8 @@
 //	fmt.Println(n.Status())                               // what is going on
 //	for e := range n.Events(ctx) { ... }                  // what happens
 //
+// A new group on several machines waits until one member starts with [BootstrapIfEmpty]; see [BootstrapMode].
+//
 // All calls work on any member. Members that are not the leader forward commands to the leader and
 // ask it for confirmation of reads. Only calls that change the group itself, such as [Node.ChangePeers], need a voter.
 //

@@ -133,10 +133,10 @@ func TestWrongWaysToBeginWithExistingData(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 0, nil)
 		for advice, change := range map[string]func(*node.Options){
-			"with Options.FirstIndex 2": func(o *node.Options) { o.FirstIndex = 0 },
-			"set FirstIndex to 2":       func(o *node.Options) { o.FirstIndex = 100 },
-			"list only this member":     func(o *node.Options) { o.Peers = append(o.Peers, peer(2)) },
-			"as the only voter":         func(o *node.Options) { o.Peers = nil },
+			"Options.FirstIndex 2":  func(o *node.Options) { o.FirstIndex = 0 },
+			"set FirstIndex to 2":   func(o *node.Options) { o.FirstIndex = 100 },
+			"list only this member": func(o *node.Options) { o.Peers = append(o.Peers, peer(2)) },
+			"as the only voter":     func(o *node.Options) { o.Peers = nil },
 		} {
 			existing, o := &journal{commands: []string{"old"}, last: 1}, c.options("n1")
 			o.Dir, o.StateMachine, o.Peers, o.FirstIndex = t.TempDir(), database{existing}, []raft.Peer{peer(1)}, 2

@@ -88,6 +88,7 @@ func startOnStream(t *testing.T, id raft.PeerID,
 	m := &journal{}
 	n, err := node.Start(node.Options{
 		ID: id, Cluster: "golden", Dir: t.TempDir(), StateMachine: m, Transport: tr, Logger: logtest.Logger(t),
+		Bootstrap: node.BootstrapIfEmpty,
 		Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"},
 			{ID: "n2", Addr: "n2:1", Priority: raft.NeverLeader}},
 	})

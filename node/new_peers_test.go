@@ -28,7 +28,7 @@ func optionsWithLearnerAt(t *testing.T, addr string) node.Options {
 	t.Cleanup(func() { tr.Close() })
 	return node.Options{ID: "n1", Dir: t.TempDir(), StateMachine: stateless{},
 		Peers: []raft.Peer{{ID: "n1", Addr: "a:1"}}, Learners: []raft.Peer{{ID: "n2", Addr: addr}},
-		Transport: tr, Logger: slog.New(slog.DiscardHandler)}
+		Bootstrap: node.BootstrapIfEmpty, Transport: tr, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func TestMistypedAddressIsNeverStored(t *testing.T) {

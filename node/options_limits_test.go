@@ -62,7 +62,7 @@ func limitedGroup(t *testing.T, change func(*node.Options)) []*node.Node {
 		t.Cleanup(func() { require.NoError(t, link.Close()) })
 		o := node.Options{
 			ID: p.ID, Dir: t.TempDir(), Store: &memoryStore{}, StateMachine: &journal{}, Transport: link, Peers: peers,
-			Logger: slog.New(slog.DiscardHandler),
+			Bootstrap: node.BootstrapIfEmpty, Logger: slog.New(slog.DiscardHandler),
 		}
 		change(&o)
 		n, err := node.Start(o)

@@ -70,7 +70,7 @@ func TestTransportCarriesTheLargestCommand(t *testing.T) {
 			limit := options[0].Transport.MaxMessageBytes()
 			require.Greater(t, most, limit-512)
 			for _, o := range options {
-				o.Peers, o.MaxCommandBytes = peers, most
+				o.Peers, o.MaxCommandBytes, o.Bootstrap = peers, most, node.BootstrapIfEmpty
 				n, err := node.Start(o)
 				require.NoError(t, err)
 				t.Cleanup(func() { require.NoError(t, n.Stop(within(t, 10*time.Second))) })

@@ -110,6 +110,8 @@ func (m *member) start() error {
 		Dir: m.dataDir, Transport: m.transport, Store: m.log, Snapshots: m.snapshots,
 		Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 20},
 		Version:  versionOf(m.observer.machine),
+		// The test's options may wrap the transport, and so hide that it is in memory.
+		Bootstrap: node.BootstrapIfEmpty,
 	}
 	for _, p := range m.group.members {
 		o.Peers = append(o.Peers, raft.Peer{ID: p.id, Addr: p.addr()})

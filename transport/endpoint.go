@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bootstrap"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -18,6 +19,7 @@ const linkBytes = 64 << 20
 // endpoint is one process's transport on a [Network].
 type endpoint struct {
 	Registry
+	bootstrap.InMemory
 	net    *Network
 	addr   string
 	ctx    context.Context // canceled by Close

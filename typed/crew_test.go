@@ -86,7 +86,7 @@ func (g *crew) options(i int) node.Options {
 		g.links[i] = lateClock{g.net.Transport(g.peers[i].Addr), g.lag[i]}
 	}
 	o := node.Options{ID: g.peers[i].ID, Dir: g.dirs[i], Peers: g.peers, Transport: g.links[i], StateMachine: g.machine(),
-		Logger: slog.New(slog.DiscardHandler)}
+		Bootstrap: node.BootstrapIfEmpty, Logger: slog.New(slog.DiscardHandler)}
 	if typed, ok := o.StateMachine.(interface{ TypedVersion() uint32 }); ok {
 		o.Version = typed.TypedVersion()
 	}

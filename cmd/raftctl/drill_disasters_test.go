@@ -34,7 +34,7 @@ func lostDisks(d *drill) {
 			g.flags = []string{"--bootstrap=true"}
 			g.start("n1")
 		},
-		"Restart n1 with BootstrapNever, and let the clients back in.": func() {
+		"Restart n1 without BootstrapIfEmpty, and let the clients back in.": func() {
 			g.members["n1"].Stop()
 			g.flags = []string{"--bootstrap=false"}
 			g.start("n1")
@@ -84,7 +84,7 @@ func returnedMajority(d *drill) {
 				require.NoError(d, os.Rename(g.data(id), g.data(id)+".old"))
 			}
 		},
-		"Start n2 and n3 with BootstrapNever.": func() {
+		"Start n2 and n3.": func() {
 			g.flags = nil
 			g.start("n2", "n3")
 			g.says("n2", advice)

@@ -59,7 +59,7 @@ func secondFounding(d *drill) {
 	g.says("n1", "has stopped serving")
 
 	d.steps = map[string]func(){
-		"Stop n1, move its directory away, and start it with BootstrapNever.": func() {
+		"Stop n1, move its directory away, and start it without BootstrapIfEmpty.": func() {
 			g.rebuild("n1")
 		},
 	}

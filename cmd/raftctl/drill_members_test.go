@@ -50,13 +50,13 @@ var drills = map[string]func(*drill){
 func firstStart(d *drill) {
 	g := newProcesses(d)
 	d.steps = map[string]func(){
-		"Start n1 with BootstrapIfEmpty, and n2 and n3 with BootstrapNever.": func() {
+		"Start n1 with BootstrapIfEmpty, and n2 and n3 without.": func() {
 			g.flags = []string{"--bootstrap=true"}
 			g.start("n1")
 			g.flags = []string{"--bootstrap=false"}
 			g.start("n2", "n3")
 		},
-		"Restart n1 with BootstrapNever.": func() {
+		"Restart n1 without BootstrapIfEmpty.": func() {
 			g.put("n2", "color", "red")
 			g.members["n1"].Stop()
 			g.start("n1")

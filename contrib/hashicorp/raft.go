@@ -232,6 +232,8 @@ func (r *Raft) startNode(repaired bool) error {
 		ID: jraft.PeerID(conf.LocalID), Cluster: r.options.Cluster, Group: group,
 		StateMachine: r.machine.forNode(), Store: r.logs, Snapshots: r.snapshots,
 		Transport: r.transport, Peers: r.otherAddress(&members),
+		// As in hashicorp/raft, only BootstrapCluster creates a group, and the vote of an empty member counts in its first election.
+		Bootstrap:       node.BootstrapIfEmpty,
 		ElectionTimeout: t.ElectionTimeout, HeartbeatInterval: t.HeartbeatInterval,
 		SuspicionTimeout: t.SuspicionTimeout, Snapshot: t.Snapshot,
 		MaxCommandBytes: r.options.MaxCommandBytes, Logger: r.givenLog,

@@ -28,6 +28,7 @@ func runNode(ctx context.Context, args []string) error {
 		"`directory` for data (default: jraft-counter/ID in your cache directory)")
 	peers := flags.String("peers", defaultPeers, "the first `members`, the same list on all of them")
 	join := flags.Bool("join", false, "the group exists already: wait to be added to it")
+	flags.BoolVar(&o.Bootstrap, "bootstrap", false, "create a group on several machines; give this to one member, at its first start")
 	secure := flags.Bool("tls", false,
 		"authenticate members with TLS; certificates are created in the directory tls beside --dir")
 	plain := flags.Bool("plain-raft", false, "let members talk beyond loopback without TLS")

@@ -34,7 +34,7 @@ func serve(ctx context.Context, peers []raft.Peer) error {
 	if self.ID == "" || self.Addr == "" || *dir == "" {
 		return errors.New("a member needs --dir, --id, and --addr unless it is in --peers")
 	}
-	mode := node.BootstrapNever
+	mode := node.BootstrapDefault
 	if *bootstrap {
 		mode = node.BootstrapIfEmpty
 	}

@@ -52,8 +52,8 @@ func configure(args []string) (_ *service.Config, err error) {
 	flags.Var(flags.Lookup("hold-version").Value, "version", "the same as --hold-version")
 	flags.Lookup("addr").Usage = "`host:port` for other members (default as in --peers)"
 	peers := flags.String("peers", "", "instead of --seeds: the first members, `id=host:port,...`")
-	bootstrap := flags.Bool("bootstrap", true, "bootstrap a group if --dir is empty; in production, "+
-		"set it to false after the first start, or with seeds always, and run raftctl bootstrap once")
+	bootstrap := flags.Bool("bootstrap", false, "bootstrap a group if --dir is empty: only for the first start with --peers; "+
+		"with seeds, run raftctl bootstrap once instead")
 	flags.IntVar(&c.Autopilot.Expect, "expect", 3, "with seeds: `number` of the first voters")
 	// Clear the default, which lets any machine join, so that the user must say with --admit who may join.
 	c.Autopilot.Admit = nil
@@ -65,9 +65,11 @@ func configure(args []string) (_ *service.Config, err error) {
 		})
 	_ = flags.Parse(args)
 
-	c.Node.Bootstrap = node.BootstrapNever
-	if *bootstrap {
+	switch {
+	case *bootstrap:
 		c.Node.Bootstrap = node.BootstrapIfEmpty
+	case *peers == "":
+		c.Node.Bootstrap = node.BootstrapNever // wait to be added, instead of becoming a group of one
 	}
 	c.Node.Peers, err = raft.ParsePeers(*peers)
 	for _, peer := range c.Node.Peers {

@@ -117,7 +117,7 @@ func TestLongUnattended(t *testing.T) {
 	for _, i := range order {
 		id := fmt.Sprint("kv-", i)
 		p := &process{http: addrs[5+i], args: []string{"member", "--id", id, "--addr", addrs[i],
-			"--http", addrs[5+i], "--dir", t.TempDir(), "--seeds", strings.Join(addrs[:5], ","),
+			"--http", addrs[5+i], "--dir", t.TempDir(), "--bootstrap", "--seeds", strings.Join(addrs[:5], ","),
 			"--expect=3", "--admit=kv-*", "--dead-after=3s", "--election-timeout=300ms",
 			"--verify=1s", "--version=0"}}
 		p.start(t)

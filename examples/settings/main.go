@@ -49,7 +49,7 @@ func run() error {
 	s := &store{values: map[string]string{}}
 	options := node.Options{
 		ID: raft.PeerID(*id), Cluster: *cluster, Dir: "data/" + *id, Peers: peers,
-		StateMachine: s, Transport: transport, Bootstrap: node.BootstrapNever,
+		StateMachine: s, Transport: transport,
 	}
 	if *bootstrap {
 		options.Bootstrap = node.BootstrapIfEmpty

@@ -123,7 +123,7 @@ func checkNotAhead(log *logmanager.Stored, r Recovered) error {
 	existing := ""
 	if log.Last.Term == 0 {
 		existing = fmt.Sprintf(". To begin a new group with that data instead, start on an empty directory, as the only "+
-			"voter, with Options.FirstIndex %d", r.Kept+1)
+			"voter, with BootstrapIfEmpty and Options.FirstIndex %d", r.Kept+1)
 	}
 	return fmt.Errorf("%w: the state machine has applied another log up to entry %d; the log in the "+
 		"member's directory ends with entry %d. If the directory was moved, mount or restore it. If it "+

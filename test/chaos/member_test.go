@@ -79,7 +79,7 @@ func (m *Member) Start(s Settings, listening *string) error {
 	}
 	*listening = t.Addr()
 	m.state.values = make(map[int]int64)
-	o := node.Options{ID: s.Self.ID, Cluster: cluster, Peers: s.Peers,
+	o := node.Options{ID: s.Self.ID, Cluster: cluster, Peers: s.Peers, Bootstrap: node.BootstrapIfEmpty,
 		StateMachine: &m.state, Transport: t, Logger: logger, ElectionTimeout: electionTimeout,
 		FollowerCommit: s.FollowerCommit,
 		LeaseReads:     s.Leases, Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 10}}

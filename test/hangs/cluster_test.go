@@ -39,7 +39,7 @@ func startProcess(t *testing.T, link transport.Transport) (*cluster.Cluster, err
 func startLoggingTo(t *testing.T, link transport.Transport, h slog.Handler) (*cluster.Cluster, error) {
 	return cluster.Start(within(t, time.Minute),
 		node.HostOptions{ID: "a", Cluster: clusterName, Dir: t.TempDir(), Transport: link, Logger: slog.New(h)},
-		app, cluster.Options{Seeds: []string{link.Addr()}, Replicas: 1, Admit: autopilot.AdmitAll})
+		app, cluster.Options{Seeds: []string{link.Addr()}, Replicas: 1, Admit: autopilot.AdmitAll, Bootstrap: node.BootstrapIfEmpty})
 }
 
 func TestClusterWorksWhileItsLoggerIsBlocked(t *testing.T) {

@@ -24,14 +24,12 @@ func TestUsualOptions(t *testing.T) {
 			StateMachine: machine,
 			Transport:    transport,
 
-			Cluster:   "orders",            // give the transport the same name, with WithCluster
-			Peers:     peers,               // the first voters, the same on all members
-			Bootstrap: node.BootstrapNever, // except at the group's very first start
-			Labels:    map[string]string{"http": "https://10.0.0.1:8080"},
-			Logger:    logger,
+			Cluster: "orders", // give the transport the same name, with WithCluster
+			Peers:   peers,    // the first voters, the same on all members
+			Labels:  map[string]string{"http": "https://10.0.0.1:8080"},
+			Logger:  logger,
 		}
 		// readme:end
-		options.Bootstrap = node.BootstrapIfEmpty
 		g.start(options)
 		require.EqualValues(g, 1, g.increment().Value)
 	})

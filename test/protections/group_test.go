@@ -151,6 +151,7 @@ func (g *group) startMember(t *testing.T, i int, losses dice, configure func(*no
 	require.NoError(t, err)
 	o := node.Options{
 		ID: peer.ID, Peers: g.peers, Witness: peer.Priority == raft.Witness, Store: disk{log, m}, Snapshots: snapshots,
+		Bootstrap: node.BootstrapIfEmpty,
 		Transport: &links{Transport: g.network.Transport(peer.Addr), g: g, from: i, losses: losses},
 		Logger:    slog.New(slog.DiscardHandler),
 	}

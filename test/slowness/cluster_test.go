@@ -25,7 +25,7 @@ var longSleep = flag.Bool("long-sleep", false, "let a cluster sleep until its ve
 func startCluster(t *testing.T, o cluster.Options) []*machine {
 	const groups = 3
 	all := newMachines()
-	o.Seeds, o.Admit = []string{"n1:1", "n2:1", "n3:1"}, autopilot.AdmitAll
+	o.Seeds, o.Admit, o.Bootstrap = []string{"n1:1", "n2:1", "n3:1"}, autopilot.AdmitAll, node.BootstrapIfEmpty
 	var c *cluster.Cluster
 	for _, m := range all {
 		app := typed.New[counter]()

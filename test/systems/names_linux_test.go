@@ -91,7 +91,7 @@ func pair(t *testing.T) (n *node.Node, disconnect func()) {
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = tr.Close() })
 		n = start(t, node.Options{ID: p.ID, Dir: t.TempDir(), Peers: peers, Transport: tr,
-			StateMachine: stateless{}})
+			StateMachine: stateless{}, Bootstrap: node.BootstrapIfEmpty})
 	}
 	return n, func() {
 		for i := range listeners {

@@ -28,6 +28,8 @@ type Options struct {
 	Dir string
 	// Peers are the initial members, the same list on all of them. Without Peers, the member waits to be added.
 	Peers []raft.Peer
+	// Bootstrap lets a member without data create a group on several machines. It is only for the first start.
+	Bootstrap bool
 	// TLS makes members authenticate each other. Beyond loopback, it must be set, if only to grpctransport.WithPlaintext.
 	TLS grpctransport.Option
 	// Dial connects to other members. The demonstration uses it to cut links. If it is nil, plain TCP is dialed.
@@ -78,12 +80,17 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer transport.Close()
 
+	mode := node.BootstrapDefault
+	if o.Bootstrap {
+		mode = node.BootstrapIfEmpty
+	}
 	machine := &Counter{} // the state machine of machine.go, in a wrapper that also reads old data
 	n, err := node.Start(node.Options{
 		ID:           raft.PeerID(o.ID),
 		Cluster:      Cluster,
 		Dir:          o.Dir,
 		Peers:        o.Peers,
+		Bootstrap:    mode,
 		StateMachine: machine,
 		Transport:    transport,
 		Logger:       o.Log,

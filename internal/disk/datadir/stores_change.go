@@ -290,7 +290,9 @@ func (t *StoreTracker) exists(l groupLog, own logmanager.Store) bool {
 // full disk, so a failure is only logged.
 func (t *StoreTracker) Save() {
 	isVolatile := t.now.Log.Kind == location.Memory && t.now.Snapshots.Kind == location.Memory
-	if t.dir.Path == "" || t.now == t.saved || (isVolatile && !t.isBeforeRecorded) {
+	// A record of the empty log would erase the only sign that the member has had entries.
+	hasLostUnrecordedLog := t.hadUnrecordedLog && t.now.IsNew
+	if t.dir.Path == "" || t.now == t.saved || (isVolatile && !t.isBeforeRecorded) || hasLostUnrecordedLog {
 		return
 	}
 	if err := t.write(); err != nil {

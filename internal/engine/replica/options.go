@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bootstrap"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/engine/trialwatch"
@@ -30,9 +31,9 @@ type Options struct {
 	First raft.Configuration // the group's initial voters and learners
 	// FirstIndex is the log index at which a new group starts, with its initial configuration. The default is 1.
 	FirstIndex raft.Index
-	// NeverFounds forbids this replica to bootstrap the group.
-	NeverFounds bool
-	Origin      uint32
+	// Bootstrap says whether this replica may bootstrap the group. The start adds what the stores show.
+	Bootstrap bootstrap.Facts
+	Origin    uint32
 
 	Witness      bool
 	StateMachine fsm.StateMachine // nil for a witness
@@ -137,7 +138,7 @@ func (o *Options) isFirst() bool {
 }
 
 // bootstraps reports whether this member bootstraps the group if it has no log.
-func (o *Options) bootstraps() bool { return !o.NeverFounds && o.isFirst() }
+func (o *Options) bootstraps() bool { return o.Bootstrap.IsAllowed() && o.isFirst() }
 
 // foreign returns the transport as a transport.Foreign if it connects to members of another Raft library, or else nil.
 func (o *Options) foreign() transport.Foreign {

@@ -39,7 +39,7 @@ func (w *wan) group(ids string) (leader voter, followers []voter) {
 	var all []voter
 	for _, p := range peers {
 		tr := w.open(p.ID)
-		n, err := node.Start(node.Options{ID: p.ID, Cluster: "c", Dir: w.t.TempDir(), Peers: peers,
+		n, err := node.Start(node.Options{ID: p.ID, Cluster: "c", Dir: w.t.TempDir(), Peers: peers, Bootstrap: node.BootstrapIfEmpty,
 			StateMachine: stateless{}, Transport: tr, Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(w.t, err)
 		w.t.Cleanup(func() { require.NoError(w.t, n.Stop(context.Background())) })

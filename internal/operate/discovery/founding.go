@@ -20,6 +20,10 @@ type attempt struct {
 // that it can't bootstrap a second group after a restart.
 func (a *Agent) Order(given bool) { a.ordered = given }
 
+// WaitsForOrder is the result of [Agent.Waiting] while only an operator's order can create the group.
+const WaitsForOrder = "no seed knows of a group, and this machine may not found one by itself: check its volume, or run " +
+	"raftctl bootstrap once if the group is new"
+
 // awaitsOrder reports whether this machine must wait for an operator's order before it proposes initial voters.
 func (a *Agent) awaitsOrder() bool { return a.o.Manual && !a.ordered }
 
@@ -58,8 +62,7 @@ func (a *Agent) quorum() int {
 func (a *Agent) advance(replies map[string]Card) (bool, error) {
 	if a.awaitsOrder() && a.o.Expect > 0 {
 		a.attempt = attempt{wait: bootstrapWaitRounds}
-		a.waiting = "no seed knows of a group, and this machine may not found one by itself: check its " +
-			"volume, or run raftctl bootstrap once if the group is new"
+		a.waiting = WaitsForOrder
 		return false, nil
 	}
 	var votes []Card

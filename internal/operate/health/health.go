@@ -37,6 +37,7 @@ type Facts struct {
 	Stopped       bool
 	Fault         error
 	WhyNoLeader   string
+	WhyEmpty      string // why a member without data does not bootstrap its group, if it does not
 	LowMemory     string // the warning that the memory is running low, if it is
 	StateIsFull   bool   // the state waits for room on its disk
 	LowDisk       string // the warning that the disk is getting too small for the state, if it is

@@ -55,7 +55,8 @@ func (j *judge) judgeSelf() {
 	if s.Witness.Limit > 0 {
 		as = " as a witness"
 	}
-	add(waits && !s.Removed, NoLeader, "this member waits until the leader of its group reaches it. "+
+	add(waits && !s.Removed && j.WhyEmpty != "", NoLeader, "this member waits until the leader of its group reaches it: %s", j.WhyEmpty)
+	add(waits && !s.Removed && j.WhyEmpty == "", NoLeader, "this member waits until the leader of its group reaches it. "+
 		"If it is new, add it to the group%s", as)
 	leaderless := s.Leader == "" && !s.Removed && !waits
 	add(leaderless && j.WhyNoLeader == "", NoLeader,

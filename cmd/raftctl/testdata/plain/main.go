@@ -111,6 +111,7 @@ func run() error {
 	defer transport.Close()
 
 	s := &store{values: map[string]string{}}
+	// The drills run on loopback. BootstrapNever is what the default means on several machines.
 	o := node.Options{
 		ID: raft.PeerID(*id), Cluster: cluster, Dir: *dir, Peers: peers, Bootstrap: node.BootstrapNever,
 		StateMachine: s, Transport: transport,
