@@ -37,9 +37,10 @@ type wrappedStore struct{ logmanager.Store }
 
 // program is what a version of a program passes to Start.
 type program struct {
-	log       logKind
-	group     raft.GroupID
-	bootstrap node.BootstrapMode
+	log   logKind
+	group raft.GroupID
+	// hasDefaultMode leaves Options.Bootstrap unset. Otherwise it is BootstrapIfEmpty, which an earlier log must override.
+	hasDefaultMode bool
 	// hasOwnSnapshots keeps the snapshots outside the directory.
 	hasOwnSnapshots bool
 }
@@ -78,8 +79,11 @@ func (d *deployment) logPath(id raft.PeerID, k logKind) string {
 // options opens the stores of a program, which the caller must close.
 func (d *deployment) options(id raft.PeerID, p program) (o node.Options, closers []io.Closer) {
 	o = node.Options{
-		ID: id, Cluster: "test", Group: p.group, Bootstrap: p.bootstrap, Dir: d.dir(id), StateMachine: &journal{}, ElectionTimeout: electionTimeout,
+		ID: id, Cluster: "test", Group: p.group, Dir: d.dir(id), StateMachine: &journal{}, ElectionTimeout: electionTimeout,
 		Logger: slog.New(slog.NewTextHandler(d.lines, nil)), Snapshot: node.SnapshotPolicy{Bytes: -1, TrailingEntries: -1, Keep: 1},
+	}
+	if !p.hasDefaultMode {
+		o.Bootstrap = node.BootstrapIfEmpty
 	}
 	for _, id := range deployedIDs {
 		o.Peers = append(o.Peers, peerNamed(id))

@@ -136,13 +136,13 @@ func TestDeliberateNewStart(t *testing.T) {
 				// An unmounted volume looks the same, so the members wait, also after a restart.
 				for range 2 {
 					for _, id := range deployedIDs {
-						require.NoError(t, d.start(id, program{log: kind}))
+						require.NoError(t, d.start(id, program{log: kind, hasDefaultMode: true}))
 					}
 					_, err := d.members["n1"].WaitLeader(within(t, time.Minute))
 					require.ErrorContains(t, err, "its directory shows that it has had a log")
 					d.stopAll()
 				}
-				d.startAll(program{log: kind, bootstrap: node.BootstrapIfEmpty})
+				d.startAll(program{log: kind})
 
 				d.write()
 				require.Zero(t, d.lines.count("founds no group"))
@@ -369,7 +369,7 @@ func TestRecordFollowsANewGroupInTheSameStore(t *testing.T) {
 			d.remove(d.logPath(id, wrappedLog))
 		}
 		d.acknowledged = nil
-		d.startAll(program{log: wrappedLog, bootstrap: node.BootstrapIfEmpty})
+		d.startAll(program{log: wrappedLog})
 		d.write()
 		d.stop("n1")
 		require.NoError(t, os.WriteFile(d.dir("n1")+"/raft-stores", record, 0o600))
@@ -432,7 +432,7 @@ func TestOpenedSnapshotsPreventNoFounding(t *testing.T) {
 			d.closeAll(append(closers, o.Transport))
 		}
 
-		require.NoError(t, d.start("n1", program{log: boltLog}))
+		require.NoError(t, d.start("n1", program{log: boltLog, hasDefaultMode: true}))
 
 		require.Zero(t, d.lines.count("founds no group"))
 		require.Zero(t, d.lines.count("has had a log"))
