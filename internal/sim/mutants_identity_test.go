@@ -19,6 +19,12 @@ var identityScripted = []mutant{
 		{"c.log.Covered() < end {", "c.log.Covered() < min(end, p.Next) {"}}},
 	{"a restart hides the lives that a snapshot covers", "internal/core/raftlog/figure2_log.go", [][2]string{
 		{"l.recallLives(s.Configurations)", ""}}},
+	{"members on several machines bootstrap by default", "internal/bootstrap/bootstrap.go", [][2]string{
+		{"case f.isRemote:", "case false:"}}},
+	{"only the own address decides about a bootstrap by default", "internal/bootstrap/bootstrap.go", [][2]string{
+		{"append([]string{t.Addr()}, addrs...)", "[]string{t.Addr()}"}}},
+	{"a member that has had a log bootstraps by default", "internal/bootstrap/bootstrap.go", [][2]string{
+		{"case f.HadLog:", "case false:"}}},
 	{"a lone founder serves beside its old group", "internal/core/group_identity.go", [][2]string{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
 	{"a member in old history waits for voters that are gone", "internal/core/unknown_peers.go",

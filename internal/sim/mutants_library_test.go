@@ -10,7 +10,7 @@ import (
 // nodeMutants are defects that the seeded tests of package node must find.
 var nodeMutants = []mutant{
 	{"a member founds a group beside its earlier log", "internal/engine/replica/bootstrap.go", [][2]string{
-		{"r.opts.NeverFounds = true", ""}}},
+		{"r.opts.Bootstrap.Mode = bootstrap.Never", "_ = bootstrap.Never"}}},
 	{"a member resumes a superseded log", "internal/disk/datadir/stores_change.go", [][2]string{
 		{"case own.last().Less(reached.last()):", "case false:"}}},
 	{"a new log never supersedes the earlier one", "internal/engine/storage/given_stores.go", [][2]string{

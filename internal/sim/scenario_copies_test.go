@@ -50,6 +50,12 @@ func TestScenarioCopyOfAMovedMember(t *testing.T) {
 	playSeeds(t, mistakes.RunMoved, "a learner moves", "a member moves while it is down")
 }
 
+func TestScenarioMissingVolumes(t *testing.T) {
+	slow.Test(t)
+	playSomeSeeds(t, 40, mistakes.RunMissingVolumes, "a group on one machine", "a group on several machines", "the group grows",
+		"the logs are missing", "the directories are missing")
+}
+
 func TestScenarioLostMajorityStartsAgain(t *testing.T) {
 	playSeeds(t, mistakes.RunGivenUp, "the old majority serves before they meet")
 }

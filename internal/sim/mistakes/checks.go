@@ -141,7 +141,7 @@ func (w *world) recover(before *raft.Configuration) bool {
 		w.count("another life begins")
 		life = w.leader(0).life()
 		w.check(life == before.Life || w.Excuse(checkers.SecondFounding, w.mayBootstrap), neverMix,
-			"empty members have founded another group, although they have BootstrapNever")
+			"empty members have founded another group, although none has BootstrapIfEmpty")
 	}
 	w.rebuildOthers(life)
 	w.awaitWhole(life)

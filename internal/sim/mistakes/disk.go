@@ -23,6 +23,8 @@ type disk struct {
 	entries  []raft.Entry
 	snapshot snapshot
 	record   discovery.Record
+	// hadLog is set if the log is gone, while the directory's record of the stores shows that the log had entries.
+	hadLog bool
 }
 
 func commandOf(e *raft.Entry) uint64 { return binary.BigEndian.Uint64(e.Data) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bootstrap"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/internal/message"
@@ -24,8 +25,8 @@ type machine struct {
 	// commitHint is not part of disk, so that it outlives the log and the group for which it was stored.
 	commitHint core.CommitHint
 
-	// never is true if the member is started with BootstrapNever.
-	never bool
+	// mode is the member's Options.Bootstrap.
+	mode bootstrap.Mode
 	// older is true if the member stores no life ID, like the first releases, or like a member with another library's protocol.
 	older bool
 	// fragile is true if the machine is to be cut off as soon as it becomes leader.
@@ -71,7 +72,8 @@ func (m *machine) startMember(peers []raft.Peer) {
 	if len(peers) > 0 {
 		given = message.WithOrigin(raft.Configuration{Voters: slices.Clone(peers)})
 	}
-	if given.IsVoter(m.ID) && !m.never {
+	mayBootstrap := m.bootstrapFacts(m.mode, addrsOf(peers)).IsAllowed()
+	if given.IsVoter(m.ID) && mayBootstrap {
 		first = given
 	}
 	initial, _ := logmanager.InitialWrite("g", &stored, first, w.draw.Pcg.Uint64()|2)
@@ -82,7 +84,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 		trailing = plenty
 	}
 	c, err := membertest.Start(core.Options{
-		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Foreign: m.older,
+		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: !mayBootstrap, Foreign: m.older,
 		Origin: m.disk.record.Origin, Witness: m.isWitness(),
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
@@ -111,11 +113,14 @@ func (m *machine) restart() {
 	m.start()
 }
 
-// wipe stops the member and empties its disk. If never is true, the member will restart with BootstrapNever.
+// wipe stops the member and empties its disk. The member will restart with BootstrapIfEmpty, unless never is true.
 func (m *machine) wipe(never bool) {
 	m.w.Note(m.index, "loses its disk")
 	m.stop()
-	m.disk, m.never = disk{}, never
+	m.disk, m.mode = disk{}, bootstrap.IfEmpty
+	if never {
+		m.mode = m.w.unaskedMode()
+	}
 	m.w.mayBootstrap = m.w.mayBootstrap || !never
 }
 

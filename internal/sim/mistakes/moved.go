@@ -30,7 +30,7 @@ func RunMoved(env Env) map[string]int {
 		w.mustChange(message.Edit{Kind: message.EditDemote, Peers: []raft.Peer{image.Peer}})
 	}
 	image.stop()
-	original := &machine{w: w, Peer: image.Peer, disk: image.disk, answered: image.answered}
+	original := &machine{w: w, Peer: image.Peer, disk: image.disk, mode: image.mode, answered: image.answered}
 	original.disk.entries = slices.Clone(image.disk.entries)
 	image.Addr = w.newAddr()
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bootstrap"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/discovery"
@@ -29,8 +30,12 @@ type pilot struct {
 
 func (f *fleet) boot(m *machine) {
 	p := &pilot{machine: m, fleet: f, watch: policy.Watch{Interval: pause}}
+	mode := bootstrap.IfEmpty
+	if f.manual {
+		mode = f.unaskedMode()
+	}
 	o := discovery.Options{
-		Self: m.Peer, Expect: f.expect, Unanimous: f.seeds == nil, Manual: f.manual,
+		Self: m.Peer, Expect: f.expect, Unanimous: f.seeds == nil, Manual: !m.bootstrapFacts(mode, f.seeds).IsAllowed(),
 		Random: f.draw.Pcg.Uint64(),
 		Save: func(r discovery.Record) error {
 			if m.savesNoRecord {

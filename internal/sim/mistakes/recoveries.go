@@ -116,7 +116,7 @@ func (w *world) recoverEach(survivors []*machine) {
 	r := &recoveries{voters: slices.Clone(survivors), lastOldCommand: w.serial}
 	for len(r.voters) < 2*len(survivors)-1 && w.draw.Chance(0.3) {
 		m := w.newMachine()
-		m.never = true
+		m.mode = w.unaskedMode()
 		r.voters = append(r.voters, m)
 	}
 	// The history forks here. checkElected judges what becomes of the earlier commands.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bootstrap"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
@@ -37,7 +38,9 @@ type Env struct {
 // world has the machines, the network between them, and the commands that were acknowledged to clients.
 type world struct {
 	Env
-	draw     *swarm.Stream
+	draw *swarm.Stream
+	// modes draws the machines' bootstrap modes.
+	modes    *swarm.Stream
 	machines []*machine
 	// peers is the list of initial peers in every machine's options.
 	peers []raft.Peer
@@ -49,7 +52,7 @@ type world struct {
 	// rejects another as belonging to a different group.
 	united bool
 	// mayBootstrap tolerates the accidental bootstrap of a second group. It is set when the operator has just wiped a
-	// machine without setting BootstrapNever.
+	// machine, and has left BootstrapIfEmpty on.
 	mayBootstrap bool
 	// forked lists the machines that were forcibly recovered with ResetPeers while the old majority still existed.
 	// Their log may differ from that majority's.
@@ -82,7 +85,7 @@ type world struct {
 
 func newWorld(env Env) *world {
 	w := &world{
-		Env: env, draw: swarm.NewStream(env.Seed, 9000), counts: map[string]int{},
+		Env: env, draw: swarm.NewStream(env.Seed, 9000), modes: swarm.NewStream(env.Seed, 9053), counts: map[string]int{},
 		acked: map[uint64]uint64{}, previous: map[uint64]uint64{}, applied: map[position]uint64{},
 	}
 	w.snapshots = w.draw.Chance(0.5)
@@ -149,7 +152,7 @@ func (w *world) bootstrap() {
 }
 
 func (w *world) newMachine() *machine {
-	m := &machine{w: w, index: len(w.machines), answered: map[raft.PeerID]time.Duration{}}
+	m := &machine{w: w, index: len(w.machines), mode: bootstrap.IfEmpty, answered: map[raft.PeerID]time.Duration{}}
 	m.ID, m.Addr = raft.PeerID(fmt.Sprint("m", m.index)), w.newAddr()
 	w.machines = append(w.machines, m)
 	return m
