@@ -40,7 +40,8 @@ type StateMachine interface {
 	// replication. The entry's data may be kept, but not changed.
 	//
 	// Never return an error of the local machine, such as that of a disk, because the other members apply the command.
-	// Panic instead, or implement [BatchApplier].
+	// Panic instead, or implement [BatchApplier]. The member fails if it recognizes such a result: one that wraps
+	// [raft.ErrDiskFull], or an error of package os for a full or broken disk, such as an fs.PathError with ENOSPC or EIO.
 	Apply(e raft.Entry) any
 	// Snapshot captures the current state, so that the Saver can write it while later entries are applied. It should
 	// return quickly, because nothing is applied in the meantime: cloning a map with a million keys takes 100 ms, and

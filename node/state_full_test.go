@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"io/fs"
-	"log/slog"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
@@ -162,30 +160,5 @@ func TestFullDatabaseFreesTheCopyOfAnOlderBackup(t *testing.T) {
 		kept["n1"].full.Store(true)
 		c.leader().Submit(number(6), func(node.Result, error) {})
 		c.eventually(func() bool { return copies() == 1 })
-	})
-}
-
-// careless returns the errors of its disk as results.
-type careless struct{ *journal }
-
-func (careless) Apply(e raft.Entry) any {
-	if string(e.Data) == "fits" {
-		return (*fs.PathError)(nil)
-	}
-	return &fs.PathError{Op: "write", Err: syscall.ENOSPC}
-}
-
-func TestDiskErrorAsResultIsLoggedOnce(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
-		var lines logBuffer
-		c := newCluster(t, 1, func(o *node.Options) {
-			o.StateMachine, o.Logger = careless{&journal{}}, slog.New(slog.NewTextHandler(&lines, nil))
-		})
-		for i, command := range []string{"fits", "large", "large"} {
-			_, err := c.leader().Apply(within(t, time.Minute), []byte(command))
-			require.NoError(t, err)
-			require.Equal(t, min(i, 1), lines.count("is an error of this member's disk"))
-		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
@@ -237,6 +238,11 @@ func newMethod[S, A, R any](app *App[S], kind usage, name string, f func(*S, raf
 			m.args.Packed.SetLocalTimes(&call.arg, true)
 		}
 		if call.result, err = f(state.(*S), e, call.arg); err != nil {
+			if kind == forCommand {
+				if fatal := bridge.CheckResult(err); fatal != nil {
+					return nil, fatal
+				}
+			}
 			return m.refusalReply(err), nil
 		}
 		return wire.EncodeResult(m.results, &call.result), nil

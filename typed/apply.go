@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -58,7 +59,11 @@ func (m *machine) applyAll(d *store.Data, b *fsm.Batch, from, to int) error {
 			continue
 		}
 		reply, err := m.apply(d, e)
-		if err != nil {
+		switch {
+		case err == nil:
+		case errors.Is(err, bridge.ErrDiskResult):
+			return fmt.Errorf("typed: entry %d: %w", e.Index, err)
+		default:
 			return fmt.Errorf("typed: %w: this program can't apply entry %d: %w; the data is intact: "+
 				"start this member with a release that can, and register new commands with typed.Since. If the program has dropped "+
 				"the command, and the other members run, start this member with an empty directory instead. It then begins with "+

@@ -2,11 +2,13 @@ package typed
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/raft"
@@ -47,7 +49,7 @@ type scope struct {
 	held bool
 }
 
-// apply runs the committed entry e, whose decoded data is c. An error means that this program can't apply the entry.
+// apply runs the committed entry e, whose decoded data is c. An error means that this member can't apply the entry.
 func (r *runner) apply(s scope, e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 	r.running = *e
 	reply, err := r.dispatch(s, e, c, func() ([]byte, error) { return r.runCounted(s, e, c) })
@@ -163,7 +165,11 @@ func (r *runner) call(s scope, e *raft.Entry, c *wire.Envelope, enforceUnique bo
 		unenforced = r.unenforcedIndexes(s.State)
 	}
 	reply, err := command.run(s.State, given, c.Arg, s.LocalTimes)
-	if err != nil {
+	switch {
+	case err == nil:
+	case errors.Is(err, bridge.ErrDiskResult):
+		return nil, fmt.Errorf("%q: %w; make room or repair the disk, and start the member", c.Name, err)
+	default:
 		return nil, fmt.Errorf("the argument of %q: %w", c.Name, err)
 	}
 	r.app.state.MakeMaps(s.State)

@@ -82,10 +82,11 @@ func (m *machine) Try(o bridge.TrialOptions, run func(bridge.Trial)) error {
 	defer m.checkpoints.NoteChanges()
 	m.prefetcher.beforeTrial(o.Upcoming, o.Budget)
 	t := &trial{runner: &m.runner, disk: m.store.Disk(), options: o}
-	return m.store.Try(&t.all, func(v store.View, keys keytable.Store) {
+	err := m.store.Try(&t.all, func(v store.View, keys keytable.Store) {
 		t.view, t.keys, t.held, t.ended = v, keys, m.store.Held(), m.store.Ended()
 		run(t)
 	})
+	return cmp.Or(err, t.fatal)
 }
 
 // trial runs commands on the member's state, while the state's lock is held for writing. It implements bridge.Trial.
@@ -103,6 +104,8 @@ type trial struct {
 
 	// replaying is true while an entry runs that is already in the log, and so can no longer be refused.
 	replaying bool
+	// fatal is set once a command has returned an error of the local disk. It voids all verdicts, and stops the member.
+	fatal error
 }
 
 // Replay implements bridge.Trial.
@@ -265,6 +268,9 @@ func (t *trial) runMethod(e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 	}()
 	r.savepoint.Begin(r.app.state, t.view.State)
 	reply, err := r.call(t.scope(), e, c, c.Atomic && !t.replaying)
+	if errors.Is(err, bridge.ErrDiskResult) {
+		t.fatal = err
+	}
 	if err != nil || (c.Atomic && reply[0] == wire.ReplyRefusal) {
 		return reply, err
 	}

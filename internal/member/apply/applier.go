@@ -85,8 +85,6 @@ type Applier struct {
 	SharesDisk bool
 	// Reread opens a stored snapshot once more, and passes it to read. It must be set if NoRoom is.
 	Reread func(last raft.LogID, read func(Snapshot) error) error
-	// DiskErrorAsResult, if set, is called for the first command whose result is an error of the local disk.
-	DiskErrorAsResult func(at raft.Index, result error)
 	// Version is the application version of this member's state machine. The applier fails if a configuration entry
 	// requires a later version.
 	Version uint32
@@ -263,7 +261,7 @@ func (a *Applier) applyOne(e *raft.Entry) (value any, ok bool) {
 	case e.Kind == raft.EntryCommand:
 		value = a.machine.Apply(*e)
 		a.kept = e.Index
-		return value, true
+		return value, a.acceptResult(e.Index, value)
 	case e.Kind == raft.EntryConfiguration:
 		c, err := raft.DecodeConfiguration(e.Index, e.Data)
 		if err == nil {
@@ -317,7 +315,8 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 		return
 	}
 	var err error
-	if commands := a.series.take(entries[:size:size]); len(commands) > 0 {
+	commands := a.series.take(entries[:size:size])
+	if len(commands) > 0 {
 		a.batch.Reset(commands)
 		a.at, a.batchEnd = commands[0].Index, commands[len(commands)-1].Index
 		a.Meter.Begin(len(commands))
@@ -337,6 +336,7 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 	case err != nil:
 		a.fault = fmt.Errorf("apply: state machine failed on a batch of %d commands from index %d: %w",
 			size, a.at, err)
+	case !a.acceptResults(commands):
 	case len(a.series.parts) > 0:
 		a.finishSeries(entries[:size], waiters)
 	default:
@@ -389,9 +389,6 @@ func (a *Applier) advance(e *raft.Entry, value any, w Waiter) {
 	a.done++
 	a.history.add(e.ID(), value)
 	a.sessions.keys.expire(e.Time)
-	if refusal, ok := value.(error); ok && a.DiskErrorAsResult != nil && isCommand(e) {
-		a.checkRefusal(e.Index, refusal)
-	}
 	if a.Progress != nil {
 		a.Progress(e.Index)
 	}

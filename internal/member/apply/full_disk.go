@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"syscall"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -191,15 +189,4 @@ func (a *Applier) repeatStaging(step func() error) error {
 	}
 	a.endWaitForRoom()
 	return err
-}
-
-// checkRefusal reports the first result that is an error of the local disk.
-func (a *Applier) checkRefusal(at raft.Index, result error) {
-	// A result may be a nil pointer, whose methods panic.
-	defer func() { _ = recover() }()
-	if errors.Is(result, raft.ErrDiskFull) || vfs.IsFull(result) || errors.Is(result, syscall.EIO) {
-		report := a.DiskErrorAsResult
-		a.DiskErrorAsResult = nil
-		report(at, result)
-	}
 }

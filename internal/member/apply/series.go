@@ -48,6 +48,9 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	}
 	value = a.machine.Apply(asCommand(e, c.Command))
 	a.kept = e.Index
+	if !a.acceptResult(e.Index, value) {
+		return nil, false
+	}
 	a.sessions.applied(&c, e.ID(), resultOf(value))
 	return value, true
 }
