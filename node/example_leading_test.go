@@ -14,7 +14,8 @@ import (
 )
 
 // Each member of a service runs this loop, and one of them does the work at a time: what cron would
-// do on a single machine.
+// do on a single machine. Work that only sends commands is better done by a timer with
+// [node.ExpectTerm], which needs no lease.
 func ExampleNode_WhileLeading() {
 	ctx := context.Background()
 	n, remove := startOne()

@@ -229,3 +229,51 @@ func TestWorkEndsAlthoughTheMemberHangs(t *testing.T) {
 		c.stopAll()
 	})
 }
+
+// loopWhileLeading calls WhileLeading as the manual advises, and sends the context of each call of the function.
+func loopWhileLeading(t *testing.T, n *node.Node) <-chan context.Context {
+	work := make(chan context.Context, 100)
+	go func() {
+		defer close(work)
+		var err error
+		for err == nil {
+			err = n.WhileLeading(t.Context(), func(ctx context.Context, _ raft.Term) error {
+				work <- ctx
+				<-ctx.Done()
+				return nil
+			})
+		}
+	}()
+	return work
+}
+
+func TestMemberThatIsAddedAgainDoesTheWorkOfALeader(t *testing.T) {
+	for name, pick := range map[string]func(*cluster) *node.Node{"leader": (*cluster).leader, "follower": (*cluster).follower} {
+		bubble.Run(t, name, func(t *testing.T) {
+			c := newMemoryCluster(t, 3, nil)
+			c.leader()
+			n := pick(c)
+			id, work := n.Status().ID, loopWhileLeading(t, n)
+			time.Sleep(time.Second)
+			c.changed(n, node.Remove(id))
+			time.Sleep(time.Minute)
+			require.True(t, n.Status().Removed)
+			for len(work) > 0 {
+				require.Error(t, (<-work).Err())
+			}
+
+			c.changed(c.leader(), node.Add(peer(number3(id))))
+			_, err := c.leader().TransferLeadership(t.Context(), id)
+			require.NoError(t, err)
+
+			ctx, runs := <-work
+			require.True(t, runs, "the loop has ended")
+			require.NoError(t, ctx.Err())
+
+			c.changed(n, node.Remove(id))
+			c.stop(id)
+			_, runs = <-work
+			require.False(t, runs, "Stop ends the wait")
+		})
+	}
+}

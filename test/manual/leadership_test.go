@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -61,20 +62,79 @@ func TestWatchATransfer(t *testing.T) {
 	})
 }
 
-func sweepWhileLeading(ctx context.Context, n *node.Node, sweep []byte) error {
+func sweepEverySecond(n *node.Node, sweep []byte) {
 	// readme:begin
-	return n.WhileLeading(ctx, func(ctx context.Context, term raft.Term) error {
-		// ctx ends before another member can lead. A late command is refused.
-		_, err := n.Apply(ctx, sweep, node.ExpectTerm(term))
-		return err
+	for {
+		select {
+		case <-time.After(time.Second):
+		case <-n.Done():
+			return
+		}
+		if s := n.Status(); s.Role == node.Leader {
+			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			_, _ = n.Apply(ctx, sweep, node.ExpectTerm(s.Term)) // after an error, the next round makes up for it
+			cancel()
+		}
+	}
+	// readme:end
+}
+
+func TestSweepNeedsNoLeaseAndOutlastsARemoval(t *testing.T) {
+	onGroup(t, 3, func(g *group) {
+		g.lead("n1")
+		for _, n := range g.nodes {
+			go sweepEverySecond(n, addOne)
+		}
+		sweepsInAMinute := func() int64 {
+			before := g.count("n2")
+			time.Sleep(time.Minute)
+			return g.count("n2") - before
+		}
+		require.InDelta(g, 60, sweepsInAMinute(), 2)
+		require.Zero(g, g.leader().Status().LeaseLeft)
+
+		for _, change := range []node.Change{node.Remove("n1"), node.Add(peer(1))} {
+			_, err := g.nodes["n2"].ChangePeers(g.ctx, change)
+			require.NoError(g, err)
+			require.InDelta(g, 60, sweepsInAMinute(), 2)
+		}
+		g.lead("n1")
+		require.InDelta(g, 60, sweepsInAMinute(), 2)
 	})
+}
+
+func workWhileLeading(ctx context.Context, n *node.Node, work func(context.Context, raft.Term)) error {
+	// readme:begin
+	for {
+		err := n.WhileLeading(ctx, func(ctx context.Context, term raft.Term) error {
+			work(ctx, term) // returns when ctx ends, which is before another member can lead
+			return nil
+		})
+		if err != nil {
+			return err // ctx has ended, or the member has stopped
+		}
+	}
 	// readme:end
 }
 
 func TestWhileLeading(t *testing.T) {
 	onGroup(t, 3, func(g *group) {
-		require.NoError(g, sweepWhileLeading(g.ctx, g.leader(), addOne))
-		require.EqualValues(g, 1, g.count("n1"))
+		g.lead("n1")
+		ctx, cancel := context.WithCancel(g.ctx)
+		terms, ended := make(chan raft.Term, 16), make(chan error, 1)
+		n := g.nodes["n1"]
+		go func() {
+			ended <- workWhileLeading(ctx, n, func(ctx context.Context, term raft.Term) {
+				terms <- term
+				<-ctx.Done()
+			})
+		}()
+		first := <-terms
+		g.lead("n2")
+		g.lead("n1")
+		require.Greater(g, <-terms, first)
+		cancel()
+		require.ErrorIs(g, <-ended, context.Canceled)
 	})
 }
 
