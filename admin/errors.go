@@ -26,7 +26,7 @@ var advice = []struct {
 	{raft.ErrStopped, http.StatusServiceUnavailable, "use another member, or restart this member"},
 	{raft.ErrRemoved, http.StatusServiceUnavailable, "use another member"},
 	{raft.ErrDiverged, http.StatusServiceUnavailable,
-		"use another member, or ask this one with diverged=true (raftctl backup --diverged)"},
+		"use another member; to back up the wrong state, add diverged=true (raftctl backup --diverged)"},
 	{errWitness, http.StatusServiceUnavailable, "use a full member"},
 	{errUnstarted, http.StatusServiceUnavailable, "use another process, or start the group in this process"},
 	{errNoGroup, http.StatusNotFound, "correct the id, or use another process: /groups lists the groups"},

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -338,8 +339,7 @@ func worksAsMember(ctx context.Context, n *node.Node) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
-	_, err := n.Read(ctx)
-	return err == nil && follows()
+	return handle.Open(n).AwaitConfiguration(ctx) == nil && follows()
 }
 
 func (k *replicaManager) stores(g raft.GroupID) bool {

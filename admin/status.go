@@ -71,9 +71,6 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	if _, ok := s.Configuration.Peer(s.ID); !ok {
 		return errors.New("this member has not been added to its group yet")
 	}
-	if slices.Contains(s.Configuration.Verification.Diverged, s.ID) {
-		return errors.New("the state of this member has diverged")
-	}
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 	var err error

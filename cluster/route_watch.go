@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -52,6 +53,9 @@ func (c *Cluster) serveWatch(
 	}
 	for o := call.read; ; o = (bridge.Read{Mode: uint8(node.Stale)}) {
 		changed := machine.NextChange()
+		if err := handle.Open(n).CheckSound(); err != nil {
+			return groupAnswer{}, err
+		}
 		reply, index, err := c.read(ctx, n, machine, call, o)
 		switch sum := sha256.Sum256(reply); {
 		case errors.Is(err, callerr.ErrLongQueries) && ctx.Err() == nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/engine/calls"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -53,6 +54,22 @@ func (i *nodeInside) Leader() raft.Peer { return i.replica.View().Leader }
 // Settled reports whether the member may serve reads without contacting the leader. It must be a voter that has applied
 // at least one entry, is not a witness, and has not diverged.
 func (i *nodeInside) Settled() bool { return i.replica.Settled() }
+
+// CheckSound returns an error if the member is a witness, or if its state is known to have diverged. Watches and feeds need it,
+// because they read with the mode Stale.
+func (i *nodeInside) CheckSound() error {
+	if err := i.replica.Latest.CheckSound(); err != nil {
+		return i.replica.Wrap("read", raft.NotAppended, err)
+	}
+	return nil
+}
+
+// AwaitConfiguration is a linearizable read for a caller that only looks at the member's status afterwards. So it also works if
+// the member's state has diverged.
+func (i *nodeInside) AwaitConfiguration(ctx context.Context) error {
+	_, err := i.replica.Reader.Read(ctx, calls.ReadOptions{AllowsDiverged: true})
+	return err
+}
 
 // HasData is [replica.Replica.HasData].
 func (i *nodeInside) HasData() (bool, error) { return i.replica.HasData() }

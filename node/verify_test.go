@@ -94,11 +94,11 @@ func TestScheduledComparisonsDoNotHoldUpCommands(t *testing.T) {
 		o.VerifyInterval = 2 * time.Second
 	}
 	onFleet(t, 3, program, func(t *testing.T, f *fleet) {
-		odd := f.follower().Status().ID
+		sound, odd := f.leader().Status().ID, f.follower().Status().ID
 		f.tamper(odd)
 		for range 20 {
 			begun := time.Now()
-			f.put("n1", "more")
+			f.put(sound, "more")
 			require.Less(t, time.Since(begun), 200*time.Millisecond)
 			time.Sleep(500 * time.Millisecond)
 		}

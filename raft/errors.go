@@ -81,7 +81,8 @@ var (
 	ErrCorrupt   = errors.New("corrupt data")
 	ErrLostLog   = errors.New("the log is lost")
 
-	// This member's state differs from that of the majority, see [Verification]. Use another member.
+	// This member's state differs from that of the majority, see [Verification], so it answers only stale reads. Use
+	// another member.
 	ErrDiverged = errors.New("the state of this member has diverged")
 
 	// Stored data has a format that this program does not read, usually that of a newer release. Don't

@@ -223,13 +223,13 @@ func TestAnElectionEndsNoConnectionOrFeed(t *testing.T) {
 	})
 }
 
-// A member that has diverged, for instance, is unready although its feeds work.
+// A program can make its member unready although the feeds work.
 func TestAnUnreadyMemberEndsAFeedThatStillWorks(t *testing.T) {
 	behindBalancer(t, func(t *testing.T, b *balanced) {
 		response, err := b.ordinaryClient().Get("http://q/watch")
 		require.NoError(t, err)
 		defer response.Body.Close()
-		unready := admin.WithReady(func() error { return raft.ErrDiverged })
+		unready := admin.WithReady(func() error { return errors.New("the cache is cold") })
 		b.servers[0].HandleAdmin(func(o ...admin.Option) http.Handler { return admin.Handler(b.Node("n1"), append(o, unready)...) })
 		defer time.AfterFunc(time.Minute, func() { _ = response.Body.Close() }).Stop()
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/eventlog"
@@ -97,6 +98,9 @@ type attached struct {
 // Node returns the member's public interface.
 func (m *attached) Node() *node.Node { return m.node }
 
+// checkSound returns an error if the member's state is known to have diverged.
+func (m *attached) checkSound() error { return handle.Open(m.node).CheckSound() }
+
 // Lead implements bridge.Machine.
 func (a *actor) Lead(term raft.Term) {
 	if former := a.leading.Swap(nil); former != nil {
@@ -168,10 +172,10 @@ const (
 // quiet returns how long a reader waits for a state change before checking whether the member is cut off.
 func (a *actor) quiet() time.Duration { return quietTimeouts * a.member.ElectionTimeout() }
 
-// checkContact returns an error if the member is cut off or can't catch up. It does not wake an idle group.
+// checkContact returns an error if the member is cut off, can't catch up, or has diverged. It does not wake an idle group.
 func (a *actor) checkContact(ctx context.Context) error {
 	if s := a.member.Node().Status(); s.Sleeping && s.Applied >= s.LeaderCommit {
-		return nil
+		return a.member.checkSound()
 	}
 	return a.catchUp(ctx, node.MaxStale(a.quiet()))
 }

@@ -133,7 +133,7 @@ func unanswered(err error) bool {
 	if err == nil || errors.Is(err, ErrRefused) || errors.As(err, new(finalError)) {
 		return false
 	}
-	for _, end := range []error{raft.ErrStopped, raft.ErrFailed, raft.ErrRemoved} {
+	for _, end := range []error{raft.ErrStopped, raft.ErrFailed, raft.ErrRemoved, raft.ErrDiverged} {
 		if errors.Is(err, end) {
 			return false
 		}

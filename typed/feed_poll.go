@@ -152,8 +152,11 @@ func gapAfter(l *eventlog.Log, p eventlog.Position) error {
 		"read the state again, and follow from there", ErrCursor)
 }
 
-// viewFor is like [store.Store.View], but fails if the member has stopped or ctx has ended.
+// viewFor is like [store.Store.View], but fails if the member has stopped or diverged, or ctx has ended.
 func (a *actor) viewFor(ctx context.Context, f func(store.View)) error {
+	if err := a.member.checkSound(); err != nil {
+		return err
+	}
 	_, err := node.Query(ctx, a.member.Node(), func() (struct{}, error) {
 		return struct{}{}, a.store.View(f)
 	}, node.Mode(node.Stale))

@@ -143,6 +143,10 @@ func (c *Core) beginTrial() {
 	if commit < t.slowUpTo {
 		return
 	}
+	// The verdicts of a wrong state would enter the log, and so reach every member. The commands wait for the next leader.
+	if c.diverged(c.configuration()) {
+		return
+	}
 	count := t.nextCommands()
 	if count == 0 || last.Index-commit > raft.Index(maxReplays*count) {
 		return

@@ -223,3 +223,18 @@ func TestSlowCommandIsNotReplayed(t *testing.T) {
 	c.pass(testElection / 2)
 	require.Empty(t, a.judge().InFlight)
 }
+
+func TestDivergedLeaderTriesNoCommand(t *testing.T) {
+	c, a, b := newTryingCluster(t)
+	b.propose("1")
+	c.settle()
+	a.name("a")
+
+	a.judge()
+
+	require.Empty(t, a.trials, "the verdict is void, and no new trial begins")
+	c.pass(5 * testElection)
+	require.Empty(t, a.trials)
+	require.Empty(t, b.commands())
+	require.ErrorIs(t, b.placed[0].Err, raft.ErrTransferring, "the caller tries the next leader")
+}

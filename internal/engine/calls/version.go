@@ -27,7 +27,7 @@ func (p *Proposer) AwaitVersionOfNewGroup(ctx context.Context) error {
 	if p.opts.Version == 0 || p.latest.Load().Configuration.Version != 0 {
 		return nil
 	}
-	_, err := p.reader.Read(ctx, ReadOptions{})
+	_, err := p.reader.Read(ctx, ReadOptions{AllowsDiverged: true})
 	if err == nil {
 		p.awaitFirstVersion(ctx, p.opts.Version, false)
 	} else if ctx.Err() != nil {
