@@ -1,81 +1,31 @@
 package matrix
 
 import (
-	"bytes"
 	"context"
-	"fmt"
-	"iter"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/test/internal/table"
 )
-
-// writeLog records every command that was sent.
-type writeLog struct {
-	mu  sync.Mutex
-	all []*write
-}
-
-type write struct {
-	group, mark string
-	// acknowledged is zero unless the client has learned that the command has succeeded.
-	acknowledged time.Time
-	// mayBeGone is true if a restore may have undone the command, and mustBeGone if a restore has.
-	mayBeGone, mustBeGone bool
-}
-
-func (c *write) wasAcknowledgedBefore(t time.Time) bool {
-	return !c.acknowledged.IsZero() && c.acknowledged.Before(t)
-}
-
-func (c *write) isIn(backup []byte) bool { return bytes.Contains(backup, []byte(c.mark)) }
-
-func (l *writeLog) add(group string) *write {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	c := &write{group: group, mark: fmt.Sprintf("(%s:%d)", group, len(l.all))}
-	l.all = append(l.all, c)
-	return c
-}
-
-func (l *writeLog) acknowledge(c *write) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	c.acknowledged = time.Now()
-}
-
-// of yields the writes of a group, under the lock.
-func (l *writeLog) of(group string) iter.Seq[*write] {
-	return func(yield func(*write) bool) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		for _, c := range l.all {
-			if c.group == group && !yield(c) {
-				return
-			}
-		}
-	}
-}
 
 // write sends one command with pad more bytes through a machine.
 func (w *world) write(m *machine, group string, pad int, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	c := w.writes.add(group)
-	item := Item{Mark: c.mark, Ballast: ballast, Pad: strings.Repeat("x", pad)}
+	c := w.writes.Add(group)
+	item := table.Item{Mark: c.Mark, Ballast: ballast, Pad: strings.Repeat("x", pad)}
 	if group == firstGroup {
 		item.Ballast = w.firstGroupBallast
 	}
 	if err := w.apply(ctx, m, group, item); err != nil {
 		return err
 	}
-	w.writes.acknowledge(c)
+	w.writes.Acknowledge(c)
 	return nil
 }
 
-func (w *world) apply(ctx context.Context, m *machine, group string, i Item) error {
+func (w *world) apply(ctx context.Context, m *machine, group string, i table.Item) error {
 	p := m.process.Load()
 	if p != nil && p.cluster != nil {
 		_, err := p.add.Do(ctx, p.cluster.Group(group), i)
@@ -85,7 +35,7 @@ func (w *world) apply(ctx context.Context, m *machine, group string, i Item) err
 		if p.add != nil {
 			_, err = p.add.Do(ctx, n, i)
 		} else {
-			_, err = n.Apply(ctx, encodePlain(i))
+			_, err = n.Apply(ctx, table.EncodePlain(i))
 		}
 		return err
 	})
@@ -110,7 +60,7 @@ func (w *world) read(ctx context.Context, m *machine, group string) (marks []str
 			return err
 		}
 		_, err = n.Read(ctx)
-		marks = n.StateMachine().(faulty).StateMachine.(*plainLedger).state.Load().Marks
+		marks = n.StateMachine().(faulty).StateMachine.(*table.PlainLedger).Marks()
 		return err
 	})
 	return marks, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/netproxy"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
 // role names the machines that a condition affects. See the fields of [world].
@@ -74,7 +75,7 @@ var conditions = []condition{
 	{name: "full", roles: []role{onLeader, onSubject, onBystander, onNewcomer, onVoters}, harm: full, begin: fillLogs, end: makeRoom},
 	// The disk is full, but the logs still have the room that they have allocated.
 	{name: "no-space", roles: []role{onLeader, onSubject, onVoters}, harm: saveless, sign: "no space",
-		begin: set(func(_ *world, m *machine) { m.disk.isFull.Store(true) }), end: makeRoom},
+		begin: set(func(_ *world, m *machine) { m.disk.IsFull.Store(true) }), end: makeRoom},
 	{name: "saturated", sign: "overload|behind|caught up", begin: saturate, end: relieve},
 	{name: "hung", roles: []role{onLeader, onSubject, onBystander, onNewcomer}, harm: stalled,
 		begin: set(func(_ *world, m *machine) { m.applies.shut() }),
@@ -85,9 +86,9 @@ var conditions = []condition{
 	// Each machine sends 2 Mbit/s, so the snapshot of the first group takes half a minute.
 	{name: "thin", stretch: 4, sign: "snapshot|slow|behind", prepare: useTCP, begin: limitUplinks(2e6 / 8), end: limitUplinks(0)},
 	{name: "deaf", roles: []role{onSubject, onBystander, onNewcomer}, harm: absent, sign: "no-leader",
-		begin: set(func(w *world, m *machine) { w.net.cut(w.leader.addr, m.addr) }), end: healLinks},
+		begin: set(func(w *world, m *machine) { w.net.Cut(w.leader.addr, m.addr) }), end: healLinks},
 	{name: "mute", roles: []role{onSubject, onBystander, onNewcomer}, harm: absent, sign: "no-leader",
-		begin: set(func(w *world, m *machine) { w.net.cut(m.addr, w.leader.addr) }), end: healLinks},
+		begin: set(func(w *world, m *machine) { w.net.Cut(m.addr, w.leader.addr) }), end: healLinks},
 	{name: "dead", roles: []role{onBystander}, harm: absent | off, begin: set((*world).kill), end: each((*world).boot)},
 	{name: "dead", roles: []role{onLeader, onSubject, onNewcomer}, harm: absent | off, begin: set((*world).kill), end: each((*world).boot),
 		fits: func(c cell) bool { return c.setup.timing == beginsDuring }},
@@ -112,11 +113,11 @@ var conditions = []condition{
 }
 
 var (
-	healLinks = set(func(w *world, _ *machine) { w.net.heal() })
+	healLinks = set(func(w *world, _ *machine) { w.net.Heal() })
 	downgrade = set(func(_ *world, m *machine) { m.version = currentVersion - 1 })
 	makeRoom  = set(func(_ *world, m *machine) {
-		m.disk.fillsAtSnapshot.Store(false)
-		m.disk.isFull.Store(false)
+		m.disk.FillsAtSnapshot.Store(false)
+		m.disk.IsFull.Store(false)
 	})
 )
 
@@ -142,7 +143,7 @@ func moveToLargerDisk(w *world, m *machine) error {
 	if err := os.CopyFS(m.dir, os.DirFS(old)); err != nil {
 		return err
 	}
-	m.disk.isFull.Store(false)
+	m.disk.IsFull.Store(false)
 	return w.boot(m)
 }
 
@@ -174,7 +175,7 @@ func relieve(w *world, _ []*machine) error {
 }
 
 func useTCP(w *world, _ []*machine) error {
-	w.net.wan = netproxy.New()
+	w.net.WAN = netproxy.New()
 	w.firstGroupBallast = 7 << 20
 	return nil
 }
@@ -182,8 +183,8 @@ func useTCP(w *world, _ []*machine) error {
 // limitUplinks limits what each machine can send. The value 0 removes the limit.
 func limitUplinks(bytesPerSecond int) step {
 	return func(w *world, _ []*machine) error {
-		for _, addr := range w.net.addresses {
-			w.net.wan.SetUplink(addr, bytesPerSecond)
+		for _, addr := range w.net.Addresses {
+			w.net.WAN.SetUplink(addr, bytesPerSecond)
 		}
 		return nil
 	}
@@ -207,10 +208,10 @@ func fillLogs(w *world, affected []*machine) error {
 	var running []*machine
 	for _, m := range affected {
 		if m.process.Load() == nil {
-			m.disk.fillsAtSnapshot.Store(true)
+			m.disk.FillsAtSnapshot.Store(true)
 			continue
 		}
-		m.disk.isFull.Store(true)
+		m.disk.IsFull.Store(true)
 		running = append(running, m)
 	}
 	if len(running) == 0 {
@@ -245,7 +246,7 @@ func writeUntilFull(w *world, running []*machine, size int) (refused bool) {
 	hasRoom := func(m *machine) bool { return !w.reportsFullDisk(m) }
 	for i, unstored := 0, 0; i < 100 && unstored < 6; i++ {
 		err := w.write(w.via(), w.groups[i%len(w.groups)], size, 2*time.Second)
-		time.Sleep(4 * linkDelay)
+		time.Sleep(4 * table.LinkDelay)
 		if errors.Is(err, raft.ErrDiskFull) {
 			return true
 		}
@@ -267,7 +268,7 @@ func (w *world) reportsFullDisk(m *machine) bool {
 func damageSnapshots(_ *world, m *machine) error {
 	damaged := 0
 	err := filepath.WalkDir(m.dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !isIn(path, "snapshot") {
+		if err != nil || d.IsDir() || !table.IsIn(path, "snapshot") {
 			return err
 		}
 		info, err := d.Info()

@@ -10,13 +10,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
 // excuse allows an alarm, because the manual tells users of the case. Keep it narrow: a broad excuse hides the next fault.
 type excuse struct {
 	// cells is a regular expression for whole names of cells.
 	cells  string
-	alarms []alarm
+	alarms []table.Alarm
 	// text is a regular expression that the operation's error must contain. The health report, which follows the error, counts
 	// only if text has "health: ". That is for operations that wait without an error of their own.
 	text string
@@ -36,45 +38,45 @@ var (
 
 var excuses = []excuse{
 	{`hosts/(drain|move)/(dead|deaf|mute|hung)@(leader|bystander)|hosts/drain/(deaf|mute)@subject|hosts-begins/drain/dead@(leader|bystander)`,
-		[]alarm{stuck},
+		[]table.Alarm{stuck},
 		`the group is unhealthy: n[13]: (not heard by the leader|has applied nothing)`, skipsUnhealthyGroup},
-	{`hosts/(rebalance|drain-leaders)/(dead|deaf|mute|hung|full)@.*`, []alarm{stuck},
+	{`hosts/(rebalance|drain-leaders)/(dead|deaf|mute|hung|full)@.*`, []table.Alarm{stuck},
 		`the group is unhealthy: n[13]: (not heard by the leader|has applied nothing|the disk is full)`, skipsUnhealthyGroup},
-	{`hosts/(drain|move|rebalance)/(hung@subject|hung-saver@.*)`, []alarm{stuck},
+	{`hosts/(drain|move|rebalance)/(hung@subject|hung-saver@.*)`, []table.Alarm{stuck},
 		`delete the leftover replica on n\d: no progress for 30s: n\d: an earlier start or deletion of the replica still waits`,
 		passage{"internals/HOSTS.md", "the replica leaves its group, but its deletion fails until the process restarts"}},
-	{`hosts/drain/(full|no-space)@(subject|voters)`, []alarm{repeated}, `store the records`,
+	{`hosts/drain/(full|no-space)@(subject|voters)`, []table.Alarm{repeated}, `store the records`,
 		passage{"library/HOSTS.md", "A process that is too full to store its drain makes that command fail after the moves, so repeat it."}},
-	{`hosts/restore/(full|no-space)@.*`, []alarm{unclean}, `stage entry \d+ of a backup: .*disk full`,
+	{`hosts/restore/(full|no-space)@.*`, []table.Alarm{unclean}, `stage entry \d+ of a backup: .*disk full`,
 		passage{"library/HOSTS.md", "Unlike a single member, the replica has failed instead of waiting"}},
-	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []alarm{stuck}, `deadline exceeded; health: .*n[45]: has applied \d+ of \d+ entries`,
+	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []table.Alarm{stuck}, `deadline exceeded; health: .*n[45]: has applied \d+ of \d+ entries`,
 		passage{"library/HOSTS.md", "its move off a running process can wait without end"}},
 
-	{`pilot[^/]*/leave.*/saturated`, []alarm{stuck}, `has not left yet.*health: .*is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
-	{`pilot-disk/(replace-dead|leave)/saturated`, []alarm{stuck, mute}, `health: .*n[45]: has applied nothing for`,
+	{`pilot[^/]*/leave.*/saturated`, []table.Alarm{stuck}, `has not left yet.*health: .*is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
+	{`pilot-disk/(replace-dead|leave)/saturated`, []table.Alarm{stuck, mute}, `health: .*n[45]: has applied nothing for`,
 		passage{"AUTOPILOT.md", "A learner that takes over five election timeouts for one batch of commands counts as stalled"}},
 	// The learners arrive too late: the autopilot has removed the dead voter, and has demoted another one to keep the number odd.
-	{`pilot-five/replace-dead(-late)?/saturated`, []alarm{stuck}, `health: .*has 3 voters and should have 5; the next promotion needs 2 stable learners`,
+	{`pilot-five/replace-dead(-late)?/saturated`, []table.Alarm{stuck}, `health: .*has 3 voters and should have 5; the next promotion needs 2 stable learners`,
 		waitsUnderLoad},
 
-	{`cluster/add/full@voters`, []alarm{stuck},
+	{`cluster/add/full@voters`, []table.Alarm{stuck},
 		`health: .*Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
 		passage{"internals/HOSTS.md", "A rebalance skips the group"}},
-	{`cluster[^/]*/drain/saturated`, []alarm{stuck}, `n2 is not drained.*health: .*n[45]: behind: has applied \d+ of \d+ entries`,
+	{`cluster[^/]*/drain/saturated`, []table.Alarm{stuck}, `n2 is not drained.*health: .*n[45]: behind: has applied \d+ of \d+ entries`,
 		passage{"CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
-	{`cluster/create/full@voters`, []alarm{lied}, `disk full; not appended`,
+	{`cluster/create/full@voters`, []table.Alarm{lied}, `disk full; not appended`,
 		passage{"DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
-	{`cluster/add/older@newcomer`, []alarm{mute}, `n4 serves no group.*health: $`,
+	{`cluster/add/older@newcomer`, []table.Alarm{mute}, `n4 serves no group.*health: $`,
 		passage{"CLUSTER_REFERENCE.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
 
-	{`(node|pilot|cluster)-disk/(replace|replace-dead|rebuild|leave|drain|drain-dead)/full@voters`, []alarm{stuck},
+	{`(node|pilot|cluster)-disk/(replace|replace-dead|rebuild|leave|drain|drain-dead)/full@voters`, []table.Alarm{stuck},
 		`health: .*copies a snapshot: (0 of 0 bytes|it waits for a snapshot, which the leader fails to take)`,
 		passage{"RUNBOOK.md", "A leader whose state is in a database needs room for one snapshot to fill the new members."}},
-	{`node/remove/witness`, []alarm{stuck, stays}, `the witness n3 needs two full voters`,
+	{`node/remove/witness`, []table.Alarm{stuck, stays}, `the witness n3 needs two full voters`,
 		passage{"WITNESSES.md", "One voter may be a witness, beside two full voters or more."}},
 }
 
-func excuseFor(c cell, kind alarm, text string) *excuse {
+func excuseFor(c cell, kind table.Alarm, text string) *excuse {
 	for i, e := range excuses {
 		searched := text
 		if !strings.Contains(e.text, "health: ") {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
 // everFailed has the cells that have found a fault, as regular expressions for whole names. Every commit plays them.
@@ -65,7 +67,7 @@ func TestKnownFaults(t *testing.T) {
 				t.Skip("known fault: " + f.reason)
 			}
 			t.Parallel()
-			r, _ := playInChild(t, cellsMatching("^" + f.cell + "$")[0])
+			r, _ := table.PlayInChild(t, "TestMatrix", f.cell)
 			assert.Empty(t, r.Alarms, f.reason)
 			assert.Contains(t, r.Summary, "done: true", f.reason)
 		})

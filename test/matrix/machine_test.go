@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
 // harm is a set of the things that a machine can't do. The oracle derives from it whether an operation is possible.
@@ -36,7 +37,7 @@ type machine struct {
 	addr, dir string
 	version   uint32
 	isWitness bool
-	disk      disk
+	disk      table.Disk
 	// applies blocks Apply and Restore, restores blocks only Restore, and saves blocks Save.
 	applies, restores, saves gate
 

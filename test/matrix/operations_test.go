@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
 // subjectState is the state of an operation's subject when the condition begins.
@@ -115,7 +116,7 @@ func (w *world) leave(ctx context.Context) error {
 		return err
 	}
 	// A voter that does not work adds nothing to the failures that its group tolerates, so it may leave before it is replaced.
-	return await(ctx, w.subjectIsReplaced)
+	return table.Await(ctx, w.subjectIsReplaced)
 }
 
 func (w *world) drain(ctx context.Context) error {
@@ -193,7 +194,7 @@ func (w *world) rebuild(ctx context.Context) error {
 	if err := w.rebalance(ctx); err != nil {
 		return err
 	}
-	return await(ctx, w.subjectIsRebuilt)
+	return table.Await(ctx, w.subjectIsRebuilt)
 }
 
 func (w *world) subjectIsRebuilt() error {
@@ -246,13 +247,13 @@ func (w *world) restart(ctx context.Context) error {
 		w.hasStopped = true
 		mayFail := w.subject.suffers(stalled | saveless | absent)
 		if err := w.stop(w.subject); err != nil && !mayFail {
-			w.raise(stuck, "the graceful stop has failed: %v", err)
+			w.Raise(stuck, "the graceful stop has failed: %v", err)
 		}
 	}
 	if err := w.boot(w.subject); err != nil {
 		return err
 	}
-	return await(ctx, w.subjectFollows)
+	return table.Await(ctx, w.subjectFollows)
 }
 
 // subjectFollows checks that the subject runs, and knows the leader of each group that lists it.
@@ -271,7 +272,7 @@ func (w *world) create(ctx context.Context) error {
 }
 
 func (w *world) newGroupCommits() error {
-	return w.eventually(30*time.Second, "a write", func(context.Context) error { return w.write(w.via(), "new", 0, 5*time.Second) })
+	return w.Eventually(30*time.Second, "a write", func(context.Context) error { return w.write(w.via(), "new", 0, 5*time.Second) })
 }
 
 // backupSource returns the subject, unless a cluster has moved the first group away from it.
@@ -307,9 +308,9 @@ func (w *world) backUp(ctx context.Context) (err error) {
 
 func (w *world) backupIsComplete() error {
 	for _, g := range w.groupsInBackup() {
-		for c := range w.writes.of(g) {
-			if c.wasAcknowledgedBefore(w.backupBegun) && !c.isIn(w.backup) {
-				return fmt.Errorf("the backup lacks the write %s", c.mark)
+		for c := range w.writes.Of(g) {
+			if c.WasAcknowledgedBefore(w.backupBegun) && !c.IsIn(w.backup) {
+				return fmt.Errorf("the backup lacks the write %s", c.Mark)
 			}
 		}
 	}
@@ -328,11 +329,11 @@ func (w *world) restore(ctx context.Context) (err error) {
 		err = n.Restore(ctx, bytes.NewReader(w.backup))
 	}
 	for _, g := range w.groupsInBackup() {
-		for c := range w.writes.of(g) {
-			if c.mustBeGone || c.isIn(w.backup) {
+		for c := range w.writes.Of(g) {
+			if c.MustBeGone || c.IsIn(w.backup) {
 				continue
 			}
-			c.mayBeGone, c.mustBeGone = true, err == nil && c.wasAcknowledgedBefore(begun)
+			c.MayBeGone, c.MustBeGone = true, err == nil && c.WasAcknowledgedBefore(begun)
 		}
 	}
 	return err

@@ -1,78 +1,31 @@
 package matrix
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
-// RoundTrip passes a request for http://ID/ to the admin handler of that machine, without a socket.
-func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
-	time.Sleep(linkDelay)
-	p := w.machine(raft.PeerID(r.URL.Host)).process.Load()
-	if p == nil {
-		return nil, errors.New("connection refused")
-	}
-	served := r.Clone(r.Context())
-	if served.Body == nil {
-		served.Body = http.NoBody
-	}
-	answer := make(chan *http.Response, 1)
-	go func() { answer <- serve(p.admin, served) }()
-	select {
-	case response := <-answer:
-		if response == nil {
-			return nil, errors.New("the connection broke")
+// admin leads to the admin handlers of the running processes.
+func (w *world) admin() table.Admin {
+	return func(host string) http.Handler {
+		if p := w.machine(raft.PeerID(host)).process.Load(); p != nil {
+			return p.admin
 		}
-		return response, nil
-	case <-r.Context().Done():
-		return nil, r.Context().Err()
+		return nil
 	}
 }
-
-// serve returns nil if the handler aborts its response.
-func serve(h http.Handler, r *http.Request) *http.Response {
-	defer func() {
-		if p := recover(); p != nil && p != http.ErrAbortHandler {
-			panic(p)
-		}
-	}()
-	recorder := httptest.NewRecorder()
-	h.ServeHTTP(recorder, r)
-	return recorder.Result()
-}
-
-var errNotFound = errors.New("not found")
 
 func (w *world) request(ctx context.Context, m *machine, method, path string, body []byte) ([]byte, error) {
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+string(m.id)+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	response, err := w.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(response.Body)
-	switch response.StatusCode {
-	case http.StatusOK:
-		return text, err
-	case http.StatusNotFound:
-		return nil, fmt.Errorf("%w: %s", errNotFound, text)
-	}
-	return nil, fmt.Errorf("%s: %s", response.Status, strings.Join(strings.Fields(string(text)), " "))
+	return w.admin().Request(ctx, method, "http://"+string(m.id)+path, body)
 }
 
 func (w *world) viewCluster(ctx context.Context) (v adminjson.Cluster, _ error) {
@@ -86,7 +39,7 @@ func (w *world) viewCluster(ctx context.Context) (v adminjson.Cluster, _ error) 
 
 // place plans and runs a command of package placement, with the addresses of all running processes.
 func (w *world) place(ctx context.Context, plan func(placement.Cluster) (placement.Plan, error)) error {
-	c := placement.Cluster{Client: &http.Client{Transport: w}}
+	c := placement.Cluster{Client: &http.Client{Transport: w.admin()}}
 	for _, m := range w.running() {
 		c.Addrs = append(c.Addrs, "http://"+string(m.id))
 	}
@@ -94,7 +47,7 @@ func (w *world) place(ctx context.Context, plan func(placement.Cluster) (placeme
 	if err != nil {
 		return err
 	}
-	w.note("plan: %v, skipped: %v", p.Steps, p.Skipped)
+	w.Note("plan: %v, skipped: %v", p.Steps, p.Skipped)
 	return c.Run(ctx, p, nil)
 }
 
@@ -102,11 +55,11 @@ func (w *world) place(ctx context.Context, plan func(placement.Cluster) (placeme
 func (w *world) drainInCluster(ctx context.Context, m *machine) error {
 	_, err := w.request(ctx, w.via(), http.MethodPost, "/cluster/drain?id="+string(m.id), nil)
 	// A cluster forgets a dead process whose replicas it has replaced.
-	isForgotten := errors.Is(err, errNotFound) && m.process.Load() == nil
+	isForgotten := errors.Is(err, table.ErrNotFound) && m.process.Load() == nil
 	if err != nil && !isForgotten {
 		return err
 	}
-	return await(ctx, func() error {
+	return table.Await(ctx, func() error {
 		v, err := w.viewCluster(ctx)
 		if err == nil && !isDrained(v, m.id) {
 			return fmt.Errorf("%s is not drained: directory %v, processes %v", m.id, v.Directory, v.Processes)

@@ -3,13 +3,13 @@ package matrix
 import (
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
 // isPossible reports whether the harm to the machines leaves a safe way to do the operation. Where the
@@ -73,7 +73,7 @@ func (w *world) judgeEffect() {
 	}
 	time.Sleep(lateNews)
 	if err := w.operation.effect(w); err != nil {
-		w.raise(lied, "%v", err)
+		w.Raise(lied, "%v", err)
 	}
 }
 
@@ -83,13 +83,13 @@ func (w *world) judgeProgress(o outcome) {
 		return
 	}
 	health := w.health()
-	w.note("health: %v", health)
+	w.Note("health: %v", health)
 	if o.isPossible {
-		w.raise(stuck, "%v; health: %v", o.last, health)
+		w.Raise(stuck, "%v; health: %v", o.last, health)
 	}
-	_, waited := errors.AsType[gaveUp](o.first)
+	_, waited := errors.AsType[table.GaveUp](o.first)
 	if (waited || errors.Is(o.first, context.DeadlineExceeded)) && !w.namesCondition(health) {
-		w.raise(mute, "%v; health: %v", o.last, health)
+		w.Raise(mute, "%v; health: %v", o.last, health)
 	}
 }
 
@@ -103,7 +103,7 @@ func (w *world) namesCondition(h healthReport) bool {
 
 func (w *world) judgeRepetition(o outcome) {
 	if o.isPossible && o.first != nil && o.last == nil {
-		w.raise(repeated, "%v", o.first)
+		w.Raise(repeated, "%v", o.first)
 	}
 }
 
@@ -115,14 +115,14 @@ func (w *world) judgeService() {
 		return
 	}
 	if err := w.checkCommits(); err != nil {
-		w.raise(broke, "%v; health: %v", err, w.health())
+		w.Raise(broke, "%v; health: %v", err, w.health())
 	}
 }
 
 // checkCommits returns an error unless some machine acknowledges a write to the first group soon.
 func (w *world) checkCommits() error {
 	try := 0
-	return w.eventually(20*time.Second, "a write", func(context.Context) error {
+	return w.Eventually(20*time.Second, "a write", func(context.Context) error {
 		try++
 		running := w.running()
 		return w.write(running[try%len(running)], firstGroup, 0, 3*time.Second)
@@ -133,11 +133,11 @@ func (w *world) checkCommits() error {
 func (w *world) judgeRecovery() {
 	isClean := func(context.Context) error { return w.checkHealth() }
 	// The manual says that a rebalance cleans up after moves that have failed.
-	if w.setup.layer == hosts && w.eventually(bound/2, "the health report", isClean) != nil {
-		w.note("a rebalance for %v: %v", w.health(), w.within(bound, "a rebalance", w.rebalance))
+	if w.setup.layer == hosts && w.Eventually(bound/2, "the health report", isClean) != nil {
+		w.Note("a rebalance for %v: %v", w.health(), w.Within(bound, "a rebalance", w.rebalance))
 	}
-	if err := w.eventually(bound, "the health report", isClean); err != nil {
-		w.raise(unclean, "%v", err)
+	if err := w.Eventually(bound, "the health report", isClean); err != nil {
+		w.Raise(unclean, "%v", err)
 	}
 }
 
@@ -151,36 +151,24 @@ func (w *world) judgeStates() {
 			}
 			err := w.checkState(m, g)
 			switch {
-			case errors.Is(err, errWrongState):
-				w.raise(lost, "%v", err)
+			case errors.Is(err, table.ErrWrongState):
+				w.Raise(lost, "%v", err)
 			case err != nil && lists(w.configuration(g), m): // a cluster may have moved the replica meanwhile
-				w.raise(unclean, "%s can't read %s: %v", m.id, g, err)
+				w.Raise(unclean, "%s can't read %s: %v", m.id, g, err)
 			}
 		}
 	}
 }
 
-var errWrongState = errors.New("wrong state")
-
 func (w *world) checkState(m *machine, group string) error {
 	var marks []string
 	begun := time.Now()
-	err := w.eventually(30*time.Second, "a read", func(ctx context.Context) (err error) {
+	err := w.Eventually(30*time.Second, "a read", func(ctx context.Context) (err error) {
 		marks, err = w.read(ctx, m, group)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	times := map[string]int{}
-	for _, mark := range marks {
-		times[mark]++
-	}
-	for c := range w.writes.of(group) {
-		n, isDue := times[c.mark], c.wasAcknowledgedBefore(begun) && !c.mayBeGone
-		if n > 1 || (n == 0 && isDue) || (n > 0 && c.mustBeGone) {
-			return fmt.Errorf("%w: %s has the write %s %d times", errWrongState, m.id, c.mark, n)
-		}
-	}
-	return nil
+	return w.writes.Check(group, string(m.id), marks, begun)
 }

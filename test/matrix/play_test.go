@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/jraft-go/jraft/test/internal/table"
 )
 
 const (
@@ -21,12 +23,12 @@ const (
 )
 
 // play runs the cell.
-func (w *world) play() result {
+func (w *world) play() table.Result {
 	load, endLoad := context.WithCancel(context.Background())
 	defer endLoad()
-	if err := w.within(10*time.Minute, "the preparation", func(ctx context.Context) error { return w.prepare(ctx, load) }); err != nil {
-		w.raise(unplayable, "%v", err)
-		return w.result("not played")
+	if err := w.Within(10*time.Minute, "the preparation", func(ctx context.Context) error { return w.prepare(ctx, load) }); err != nil {
+		w.Raise(table.Unplayable, "%v", err)
+		return w.Result("not played")
 	}
 	var o outcome
 	switch w.setup.timing {
@@ -39,14 +41,14 @@ func (w *world) play() result {
 	}
 	if o.last != nil {
 		if again := w.attempt(bound); again.last != nil {
-			w.raise(stays, "%v; health: %v", again.last, w.health())
+			w.Raise(stays, "%v; health: %v", again.last, w.health())
 		}
 	}
 	w.judgeRecovery()
 	endLoad()
 	time.Sleep(5 * time.Second) // the last writes end
 	w.judgeStates()
-	return w.result(o.String())
+	return w.Result(o.String())
 }
 
 // prepare founds the groups, starts their clients, and brings the subject into the state that the operation expects.
@@ -79,9 +81,9 @@ func (w *world) beginCondition() {
 		m.harms.Or(uint32(w.condition.harm))
 	}
 	if err := w.condition.begin.run(w); err != nil {
-		w.raise(unplayable, "%v", err)
+		w.Raise(table.Unplayable, "%v", err)
 	}
-	w.note("the condition has begun")
+	w.Note("the condition has begun")
 }
 
 func (w *world) endCondition() {
@@ -89,9 +91,9 @@ func (w *world) endCondition() {
 		m.harms.Store(0)
 	}
 	if err := w.condition.end.run(w); err != nil {
-		w.raise(stays, "at the end of the condition: %v", err)
+		w.Raise(stays, "at the end of the condition: %v", err)
 	}
-	w.note("the condition has ended")
+	w.Note("the condition has ended")
 }
 
 func (w *world) playThroughout() outcome {
@@ -124,7 +126,7 @@ func (w *world) playBeginning() outcome {
 	select {
 	case <-w.restoring:
 	case o := <-done:
-		w.raise(unplayable, "the operation has ended before a new machine has copied a snapshot: %v", o.last)
+		w.Raise(table.Unplayable, "the operation has ended before a new machine has copied a snapshot: %v", o.last)
 		return o
 	}
 	w.beginCondition()
@@ -164,7 +166,7 @@ func (w *world) playEnding() outcome {
 	o := <-done
 	o.isPossible = isPossible
 	if o.last != nil {
-		w.raise(stays, "%v; health: %v", o.last, w.health())
+		w.Raise(stays, "%v; health: %v", o.last, w.health())
 	}
 	return o
 }
@@ -200,9 +202,9 @@ func (o outcome) String() string {
 func (w *world) attempt(limit time.Duration) outcome {
 	o, begun := outcome{limit: limit}, time.Now()
 	for try := 1; ; try++ {
-		o.last = w.within(limit-time.Since(begun), "the operation", w.attemptOnce)
+		o.last = w.Within(limit-time.Since(begun), "the operation", w.attemptOnce)
 		o.took = time.Since(begun)
-		w.note("attempt %d: %v", try, o.last)
+		w.Note("attempt %d: %v", try, o.last)
 		if try == 1 {
 			o.first = o.last
 		}
@@ -235,7 +237,7 @@ func (w *world) attemptOnce(ctx context.Context) error {
 		return err
 	}
 	if op.do == nil {
-		return await(ctx, func() error { return op.effect(w) })
+		return table.Await(ctx, func() error { return op.effect(w) })
 	}
 	return op.do(w, ctx)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/table"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -49,8 +50,8 @@ type process struct {
 	// startReplica starts a group on a Host outside a cluster.
 	startReplica func(node.Options) (*node.Node, error)
 
-	// add and list are nil if the state machine is a [plainLedger].
-	add  *typed.CommandOf[Item, struct{}]
+	// add and list are nil if the state machine is a [table.PlainLedger].
+	add  *typed.CommandOf[table.Item, struct{}]
 	list *typed.QueryOf[struct{}, []string]
 }
 
@@ -59,7 +60,7 @@ func (w *world) boot(m *machine) error {
 	if m.process.Load() != nil || m.isRetired.Load() || m.suffers(off) {
 		return nil
 	}
-	link, err := w.net.open(m.addr, w.logger)
+	link, err := w.net.Open(m.addr, w.logger)
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (w *world) boot(m *machine) error {
 	case w.setup.layer == clusters && w.setup.storage == stateOnDisk:
 		err = startCluster(w, m, p, newApp(m, p, (*DiskLedger).Add, (*DiskLedger).List))
 	case w.setup.layer == clusters:
-		err = startCluster(w, m, p, newApp(m, p, (*Ledger).Add, (*Ledger).List))
+		err = startCluster(w, m, p, newApp(m, p, (*table.Ledger).Add, (*table.Ledger).List))
 	default:
 		err = w.startMember(m, p)
 	}
@@ -88,7 +89,7 @@ func (w *world) bootAll(all []*machine) (err error) {
 	return err
 }
 
-func newApp[S any](m *machine, p *process, add func(*S, raft.Entry, Item) (struct{}, error), list func(*S, struct{}) ([]string, error)) *typed.App[S] {
+func newApp[S any](m *machine, p *process, add func(*S, raft.Entry, table.Item) (struct{}, error), list func(*S, struct{}) ([]string, error)) *typed.App[S] {
 	app := typed.New[S](typed.Since(m.version))
 	p.add, p.list = typed.Command(app, "add", add), typed.Query(app, "list", list)
 	return app
@@ -111,12 +112,12 @@ func (w *world) bootstrap() node.BootstrapMode {
 	return node.BootstrapNever
 }
 
-func (w *world) seeds() []string { return w.net.addresses[:w.setup.voters] }
+func (w *world) seeds() []string { return w.net.Addresses[:w.setup.voters] }
 
 func (w *world) startMember(m *machine, p *process) (err error) {
 	o := node.Options{ID: m.id, Cluster: clusterName, Group: firstGroup, Dir: m.dir, Transport: p.link, Version: m.version,
 		Witness: m.isWitness, HeartbeatInterval: heartbeat, Logger: w.logger, Bootstrap: w.bootstrap()}
-	var state fsm.StateMachine = newPlainLedger()
+	var state fsm.StateMachine = table.NewPlainLedger()
 	switch w.setup.storage {
 	case stateOnDisk:
 		state = newApp(m, p, (*DiskLedger).Add, (*DiskLedger).List).NewMachine()
@@ -156,12 +157,12 @@ func (w *world) startHost(m *machine, p *process) (err error) {
 	p.stop = p.host.Stop
 	p.startReplica = func(o node.Options) (*node.Node, error) {
 		o.Version = m.version
-		w.configure(m, string(o.Group), newPlainLedger(), &o)
+		w.configure(m, string(o.Group), table.NewPlainLedger(), &o)
 		return p.host.Start(o)
 	}
 	for g := range p.host.Stored() {
 		if _, err := p.startReplica(node.Options{Group: g}); err != nil {
-			w.note("%s does not start %s: %v", m.id, g, err)
+			w.Note("%s does not start %s: %v", m.id, g, err)
 		}
 	}
 	p.admin = admin.HostHandler(p.host, everybody, admin.WithReplicas(admin.Replicas{Start: p.startReplica}))
@@ -195,7 +196,7 @@ func (w *world) stop(m *machine) error {
 		return nil
 	}
 	defer w.reap(m, p)
-	return w.within(30*time.Second, "the stop of "+string(m.id), p.stop)
+	return w.Within(30*time.Second, "the stop of "+string(m.id), p.stop)
 }
 
 // kill ends a machine's process without a word to its peers.
@@ -215,7 +216,7 @@ func (w *world) reap(m *machine, p *process) {
 	m.saves.open()
 	m.harms.And(uint32(^(stalled | saveless)))
 	// Nobody learns the errors of a killed process.
-	_ = w.within(time.Minute, "the end of "+string(m.id), p.stop)
+	_ = w.Within(time.Minute, "the end of "+string(m.id), p.stop)
 	_ = p.close()
 }
 

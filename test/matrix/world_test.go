@@ -14,14 +14,16 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/table"
 	"github.com/jraft-go/jraft/transport"
 )
 
 // world is one cell in play.
 type world struct {
 	cell
-	report
-	net    network
+	*table.Report
+	logger *slog.Logger
+	net    table.Network
 	groups []string
 
 	// machines has the founders, which are the first voters of all groups, and then two empty machines.
@@ -44,7 +46,7 @@ type world struct {
 	// restoring receives a value when a machine whose restores are blocked has copied a snapshot.
 	restoring chan struct{}
 
-	writes writeLog
+	writes table.WriteLog
 	// backup is the last backup that an operation has taken, and backupBegun is the time at which it asked for that backup.
 	backup      []byte
 	backupBegun time.Time
@@ -57,17 +59,17 @@ type world struct {
 // newWorld changes settings of the whole process, so a process can have only one world.
 func newWorld(c cell, dir string, logger *slog.Logger) *world {
 	w := &world{cell: c, groups: []string{firstGroup}, firstGroupBallast: ballast, restoring: make(chan struct{}, 1)}
-	w.begun, w.logger, w.alarms = time.Now(), logger, map[alarm]string{}
+	w.Report, w.logger = table.NewReport(logger), logger
 	if c.setup.layer&(hosts|clusters) != 0 {
 		w.groups = append(w.groups, "g1", "g2")
 	}
-	w.net.memory = transport.NewNetwork(1)
+	w.net.Memory = transport.NewNetwork(1)
 	for i := range c.setup.voters + 2 {
 		id := fmt.Sprint("n", i+1)
 		m := &machine{id: raft.PeerID(id), addr: fmt.Sprint("127.0.0.1:", 24001+i), dir: filepath.Join(dir, id), version: currentVersion}
 		vfs.Attach(m.dir, &m.disk)
 		w.machines = append(w.machines, m)
-		w.net.addresses = append(w.net.addresses, m.addr)
+		w.net.Addresses = append(w.net.Addresses, m.addr)
 	}
 	w.leader, w.subject, w.bystander = w.machines[0], w.machines[1], w.machines[2]
 	w.newcomer, w.spare = w.machines[c.setup.voters], w.machines[c.setup.voters+1]
@@ -143,7 +145,7 @@ func (w *world) configuration(group string) (newest raft.Configuration) {
 
 // found starts healthy groups whose logs are compacted, so that a newcomer needs a snapshot.
 func (w *world) found(ctx context.Context) error {
-	w.net.heal()
+	w.net.Heal()
 	for _, m := range w.founders() {
 		w.firstPeers = append(w.firstPeers, m.peer())
 	}
@@ -164,7 +166,7 @@ func (w *world) found(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(w.placeLeaders(ctx), await(ctx, w.checkHealth))
+	return errors.Join(w.placeLeaders(ctx), table.Await(ctx, w.checkHealth))
 }
 
 func (w *world) createGroup(ctx context.Context, name string) (err error) {
@@ -175,7 +177,7 @@ func (w *world) createGroup(ctx context.Context, name string) (err error) {
 			err = errors.Join(err, failed)
 		}
 	case clusters:
-		err = await(ctx, func() error { return w.leader.process.Load().cluster.Create(ctx, name) })
+		err = table.Await(ctx, func() error { return w.leader.process.Load().cluster.Create(ctx, name) })
 	}
 	return err
 }
@@ -183,13 +185,13 @@ func (w *world) createGroup(ctx context.Context, name string) (err error) {
 func (w *world) writeAndSnapshot(ctx context.Context) (err error) {
 	for _, g := range w.groups {
 		for range 6 {
-			err = errors.Join(err, await(ctx, func() error { return w.write(w.leader, g, 0, 5*time.Second) }))
+			err = errors.Join(err, table.Await(ctx, func() error { return w.write(w.leader, g, 0, 5*time.Second) }))
 		}
 	}
 	time.Sleep(time.Second) // the followers apply the commands
 	for _, g := range w.groups {
 		for _, m := range w.founders() {
-			err = errors.Join(err, await(ctx, func() error {
+			err = errors.Join(err, table.Await(ctx, func() error {
 				return w.onMember(m, g, func(n *node.Node) error {
 					_, err := n.Snapshot(ctx)
 					return err
@@ -207,7 +209,7 @@ func (w *world) placeLeaders(ctx context.Context) (err error) {
 		if m.process.Load() == nil {
 			m = w.bystander
 		}
-		err = errors.Join(err, await(ctx, func() error { return w.transfer(ctx, w.leader, group, m) }))
+		err = errors.Join(err, table.Await(ctx, func() error { return w.transfer(ctx, w.leader, group, m) }))
 	}
 	for i, g := range w.groups {
 		place(g, w.machines[i])
@@ -232,46 +234,4 @@ func (w *world) onMember(m *machine, group string, f func(*node.Node) error) err
 		return fmt.Errorf("%s does not run %s", m.id, group)
 	}
 	return f(n)
-}
-
-// gaveUp marks an error that no call of the library has returned: the test has only stopped waiting.
-type gaveUp struct{ error }
-
-func (g gaveUp) Unwrap() error { return g.error }
-
-// await repeats f every second until it succeeds.
-func await(ctx context.Context, f func() error) error {
-	for {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return gaveUp{err}
-		case <-time.After(time.Second):
-		}
-	}
-}
-
-// within calls f with a deadline, and raises an alarm if f ignores that deadline.
-func (w *world) within(limit time.Duration, what string, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	done := make(chan error, 1)
-	go func() { done <- f(ctx) }()
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(limit + 2*time.Minute):
-		w.raise(hangs, "%s has not returned two minutes after its deadline", what)
-		return gaveUp{errors.New(what + " does not return")}
-	}
-}
-
-// eventually repeats f until it succeeds, or until the limit has passed.
-func (w *world) eventually(limit time.Duration, what string, f func(context.Context) error) error {
-	return w.within(limit, what, func(ctx context.Context) error {
-		return await(ctx, func() error { return f(ctx) })
-	})
 }

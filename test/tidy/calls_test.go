@@ -20,6 +20,7 @@ var mayPanic = allowance{
 	"test/internal/history/storage_program.go:runOrder":           "a history asks for it",
 	"test/internal/history/check_trials.go:ReportPanic":           "passes on a panic of the application",
 	"test/internal/history/overload_members.go:overloadRun.start": "no fault is injected that could fail it",
+	"test/internal/table/admin.go:serve":                          "passes on a panic of the handler",
 	"test/internal/history/operations.go:twiceEach":               "fails the test that names no known operation",
 	"typed/internal/btree/disk.go:Disk.check":                     "a Map has no error result; Disk.Guard recovers it",
 	"internal/kv/kvtest/kvtest.go:store.check":                    "fails the test that misuses a store",
@@ -89,6 +90,8 @@ var maySleep = allowance{
 	"rafttest/same.go:Group.checkerOfMembers": "in virtual time",
 	"rafttest/simulated.go:simulated.do":      "in virtual time",
 
+	"test/internal/table/admin.go:Admin.RoundTrip":                "in virtual time",
+	"test/internal/table/child.go:exitIfStill":                    "nothing else ends a cell whose virtual time stands still",
 	"test/internal/history/storage_members.go:storeFaults.before": "in virtual time",
 	"test/internal/history/volume_stores.go:openStore.before":     "in virtual time",
 }

@@ -1,4 +1,4 @@
-package matrix
+package table
 
 import (
 	"bytes"
@@ -15,42 +15,44 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// disk is the disk of one machine. It implements [vfs.Disk] for the machine's real files, and [kv.Engine] for its states
+// Disk is the disk of one machine. It implements [vfs.Disk] for the machine's real files, and [kv.Engine] for its states
 // on disk. While it is full no file grows, even after others are deleted, as if another program took all freed space.
-type disk struct {
-	isFull atomic.Bool
-	// fillsAtSnapshot makes the disk full as soon as a file of a snapshot is opened for writing.
-	fillsAtSnapshot atomic.Bool
+type Disk struct {
+	IsFull atomic.Bool
+	// FillsAtSnapshot makes the disk full as soon as a file of a snapshot is opened for writing.
+	FillsAtSnapshot atomic.Bool
 	// stores maps a directory to the content of the state in it, which is a *kvtest.Disk.
 	stores sync.Map
 }
 
-// isIn reports whether a path leads through a directory with the given name.
-func isIn(path, dir string) bool { return strings.Contains(filepath.ToSlash(path), "/"+dir+"/") }
+// IsIn reports whether a path leads through a directory with the given name.
+func IsIn(path, dir string) bool { return strings.Contains(filepath.ToSlash(path), "/"+dir+"/") }
 
-func (d *disk) Free() int64 {
-	if d.isFull.Load() {
+// Free implements [vfs.Disk].
+func (d *Disk) Free() int64 {
+	if d.IsFull.Load() {
 		return 0
 	}
 	return 100 << 30
 }
 
-func (d *disk) Wrap(name string, f vfs.File) vfs.File {
-	if isIn(name, "snapshot") && d.fillsAtSnapshot.Load() {
-		d.isFull.Store(true)
+// Wrap implements [vfs.Disk].
+func (d *Disk) Wrap(name string, f vfs.File) vfs.File {
+	if IsIn(name, "snapshot") && d.FillsAtSnapshot.Load() {
+		d.IsFull.Store(true)
 	}
-	return file{File: f, disk: d, isLog: isIn(name, "log")}
+	return file{File: f, disk: d, isLog: IsIn(name, "log")}
 }
 
 // file skips its syncs, because no cell cuts the power.
 type file struct {
 	vfs.File
-	disk  *disk
+	disk  *Disk
 	isLog bool
 }
 
 func (f file) lacksRoom(end int64) bool {
-	if !f.disk.isFull.Load() {
+	if !f.disk.IsFull.Load() {
 		return false
 	}
 	size, err := f.Size()
@@ -88,13 +90,13 @@ func (file) SyncData() error            { return nil }
 func (file) WriteBack(_, _ int64) error { return nil }
 
 // CheckpointBytes implements [kv.Eager]. A few commands are enough for a write to the store.
-func (*disk) CheckpointBytes() int { return 256 }
+func (*Disk) CheckpointBytes() int { return 256 }
 
 // MaxStores implements [kv.Sharing].
-func (*disk) MaxStores() int { return 512 }
+func (*Disk) MaxStores() int { return 512 }
 
 // OpenStore implements [kv.Engine]. A store's content is in memory, and is forgotten when its directory is deleted.
-func (d *disk) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
+func (d *Disk) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 	s := &store{disk: d, life: ctx, reportFull: o.Full}
 	marker := filepath.Join(o.Dir, "store")
 	if _, err := os.Stat(marker); err != nil {
@@ -122,7 +124,7 @@ func (d *disk) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 // store is an open state on disk, whose writes wait while the disk is full.
 type store struct {
 	kv.Store
-	disk *disk
+	disk *Disk
 	life context.Context
 	// reportFull is nil outside a Host.
 	reportFull func()
@@ -132,7 +134,7 @@ type store struct {
 func (s *store) IsFull() bool { return s.waiting.Load() > 0 }
 
 func (s *store) awaitRoom() error {
-	if !s.disk.isFull.Load() {
+	if !s.disk.IsFull.Load() {
 		return nil
 	}
 	s.waiting.Add(1)
@@ -140,8 +142,8 @@ func (s *store) awaitRoom() error {
 	if s.reportFull != nil {
 		s.reportFull()
 	}
-	return await(s.life, func() error {
-		if s.disk.isFull.Load() {
+	return Await(s.life, func() error {
+		if s.disk.IsFull.Load() {
 			return vfs.ErrNoSpace
 		}
 		return nil
