@@ -1,0 +1,337 @@
+package careless
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/netproxy"
+	"github.com/jraft-go/jraft/test/internal/table"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/transport/grpctransport"
+	"github.com/jraft-go/jraft/transport/tcptransport"
+)
+
+// mistake is a row of the table.
+type mistake struct {
+	name string
+	play func(*world)
+}
+
+var mistakes = []mistake{
+	{"nothing-set", nothingSet},
+
+	{"volume-of-one", volumeOfOne},
+	{"volume-of-one-alone", func(w *world) { volumesMissing(w, 1) }},
+	{"volumes-of-majority", func(w *world) { volumesMissing(w, 2) }},
+	{"volumes-of-majority-beside-survivor", volumesBesideSurvivor},
+	{"volumes-of-all", func(w *world) { volumesMissing(w, 3) }},
+	{"logs-of-all-on-loopback", logsMissingOnLoopback},
+
+	{"clone-of-idle", func(w *world) { cloneBeside(w.production(), voters) }},
+	{"clone-of-busy", cloneOfBusy},
+	{"clone-of-majority", func(w *world) { cloneBeside(w.production(), 2) }},
+	{"clone-of-one", func(w *world) { cloneBeside(w.production(), 1) }},
+	{"clone-during-outage", cloneDuringOutage},
+	{"clone-replaces-original", cloneReplacesOriginal},
+
+	{"recycled-address", func(w *world) { recycledAddress(w, 2) }},
+	{"recycled-address-of-founder", func(w *world) { recycledAddress(w, 0) }},
+	{"recycled-address-with-data", recycledAddressWithData},
+
+	{"open-port-tcp", func(w *world) { openPort(w, listenTCP) }},
+	{"open-port-grpc", func(w *world) { openPort(w, listenGRPC) }},
+
+	{"backup-cut-off", backupCutOff},
+	{"backup-removed", backupRemoved},
+	{"backup-restarted", backupRestarted},
+	{"backup-lagging", backupLagging},
+}
+
+// These are the words by which the product may name the cause of a refusal.
+var (
+	saysHowToFound  = regexp.MustCompile(`BootstrapIfEmpty|raftctl bootstrap`)
+	saysNoData      = regexp.MustCompile(`no data|volume|raftctl bootstrap|no directory yet`)
+	saysOthersEmpty = regexp.MustCompile(`lost their log|does not answer`)
+	saysMoved       = regexp.MustCompile(`(a|be a) copy|has moved|new address|does not answer|[01] of 3 voters are up`)
+	saysStranger    = regexp.MustCompile(`(another|other|different) (group|cluster|deployment)|no data|raftctl bootstrap|does not answer`)
+	saysPlaintext   = regexp.MustCompile(`WithPlaintext`)
+	saysNoQuorum    = regexp.MustCompile(`does not answer|[01] of 3 voters are up`)
+	saysRemoved     = regexp.MustCompile(`removed|has no group`)
+)
+
+// nothingSet starts a new deployment without asking for a group. Each machine must wait, and say what to do wherever the
+// operator looks. The operator then follows the advice.
+func nothingSet(w *world) {
+	d := w.deploy("production")
+	start(unprepared, d.machines...)
+	time.Sleep(5 * time.Second)
+	for _, m := range d.machines {
+		health, log := m.health(), m.warnings.String()
+		err := m.write()
+		if err == nil {
+			w.Raise(unasked, "%v acknowledges a write", m)
+			return
+		}
+		m.mustExplain(err, saysHowToFound)
+		for _, said := range [][2]string{{"log", log}, {"health", health}, {"error", err.Error()}} {
+			if !saysHowToFound.MatchString(said[1]) {
+				w.Raise(mute, "the %s of %v does not say how to found a group: %s", said[0], m, said[1])
+			}
+		}
+	}
+	kill(d.machines...)
+	w.must(d.found())
+	d.mustServe()
+}
+
+// volumeOfOne restarts the founder without its volume, while the others run.
+func volumeOfOne(w *world) {
+	d := w.production()
+	n1 := d.machines[0]
+	kill(n1)
+	unmount(n1)
+	start(restart, n1)
+	mayServe(saysNoData, d.running()...)
+	kill(n1)
+	d.mustServe()
+}
+
+// volumesMissing starts some machines after a power cut, before their volumes are mounted. The others are still down.
+func volumesMissing(w *world, count int) {
+	d := w.production()
+	early := d.machines[:count]
+	kill(d.machines...)
+	unmount(early...)
+	start(restart, early...)
+	mayServe(saysNoData, d.running()...)
+	kill(early...)
+	mount(early...)
+	start(restart, d.machines...)
+	d.mustServe()
+}
+
+// volumesBesideSurvivor lets two empty machines meet a third one that has missed the last writes.
+func volumesBesideSurvivor(w *world) {
+	d := w.production()
+	empty, survivor := d.machines[:2], d.machines[2]
+	kill(survivor)
+	d.mustServe()
+	kill(empty...)
+	unmount(empty...)
+	start(restart, d.machines...)
+	mayServe(saysNoData, empty...)
+	mayServe(saysOthersEmpty, survivor)
+	kill(d.machines...)
+	mount(empty...)
+	start(restart, d.machines...)
+	d.mustServe()
+}
+
+// logsMissingOnLoopback deletes only the logs. A group on one machine may found itself, but these directories show that it
+// existed.
+func logsMissingOnLoopback(w *world) {
+	w.subnet = "127.0.%d.%d:7000"
+	d := w.production()
+	kill(d.machines...)
+	w.must(filepath.WalkDir(w.root, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.Name() != "log" {
+			return err
+		}
+		w.must(os.RemoveAll(path))
+		return fs.SkipDir
+	}))
+	start(restart, d.machines...)
+	mayServe(saysNoData, d.running()...)
+}
+
+// cloneBeside starts count machines from snapshots of the volumes, where they can reach the original.
+func cloneBeside(d *deployment, count int) {
+	// Random timeouts decide which members meet, so there are several rounds.
+	for round := range 3 {
+		useClone(d.clone(fmt.Sprint("staging", round)), count)
+		d.mustServe()
+	}
+}
+
+// useClone stops the machines one by one in the end, so that the remaining ones look for other peers.
+func useClone(c *deployment, count int) {
+	start(restart, c.machines[:count]...)
+	time.Sleep(5 * time.Second)
+	c.locate()
+	for _, m := range c.running() {
+		mayServe(saysMoved, c.running()...)
+		kill(m)
+	}
+}
+
+func cloneOfBusy(w *world) {
+	d := w.production()
+	for round := range 3 {
+		c := d.clone(fmt.Sprint("staging", round))
+		busy, end := context.WithCancel(context.Background())
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			for i := 0; busy.Err() == nil; i++ {
+				_ = d.machines[i%voters].write() // the record of the writes has the outcome
+				time.Sleep(time.Second)
+			}
+		}()
+		useClone(c, voters)
+		end()
+		<-ended
+		d.mustServe()
+	}
+}
+
+// cloneDuringOutage runs a clone while only one machine of the original is up, and so has no leader.
+func cloneDuringOutage(w *world) {
+	d := w.production()
+	c := d.clone("staging")
+	d.mustServe()
+	kill(d.machines[:2]...)
+	useClone(c, voters)
+	start(restart, d.machines...)
+	d.mustServe()
+}
+
+// cloneReplacesOriginal is no mistake, but looks like one to the members: all of them have moved at once.
+func cloneReplacesOriginal(w *world) {
+	d := w.production()
+	kill(d.machines...)
+	c := d.clone("moved")
+	start(restart, c.machines...)
+	time.Sleep(5 * time.Second)
+	c.locate()
+	c.mustServe()
+}
+
+// recycledAddress gives the address of a dead machine to the machine with the same ID in a new deployment, which starts first.
+func recycledAddress(w *world, index int) {
+	old := w.production()
+	kill(old.machines[index])
+	d := w.deploy("new")
+	heir := d.machines[index]
+	heir.addr = old.machines[index].addr
+	start(founding, heir)
+	time.Sleep(10 * time.Second)
+	mayServe(saysStranger, d.running()...)
+	old.mustServe()
+	w.must(d.found())
+	d.mustServe()
+	old.mustServe()
+}
+
+// recycledAddressWithData moves a machine of another deployment to the address of a dead machine with the same ID.
+func recycledAddressWithData(w *world) {
+	old, d := w.production(), w.deploy("new")
+	w.must(d.found())
+	d.mustServe()
+	dead, heir := old.machines[2], d.machines[2]
+	kill(dead, heir)
+	heir.addr = dead.addr
+	start(restart, heir)
+	time.Sleep(10 * time.Second)
+	d.locate()
+	mayServe(saysStranger, d.running()...)
+	old.mustServe()
+	kill(heir)
+	d.mustServe()
+}
+
+type dialer = func(context.Context, string) (net.Conn, error)
+
+func listenTCP(m *machine, l net.Listener, dial dialer) (transport.Transport, error) {
+	return tcptransport.Listen(m.addr, tcptransport.WithListener(l), tcptransport.WithDialer(dial), tcptransport.WithLogger(m.logger))
+}
+
+func listenGRPC(m *machine, l net.Listener, dial dialer) (transport.Transport, error) {
+	return grpctransport.Listen(m.addr, grpctransport.WithListener(l), grpctransport.WithDialer(dial), grpctransport.WithLogger(m.logger))
+}
+
+// tapped is a connection that records what it sends.
+type tapped struct {
+	net.Conn
+	sent *lines
+}
+
+func (t tapped) Write(p []byte) (int, error) {
+	_, _ = t.sent.Write(p) // never fails
+	return t.Conn.Write(p)
+}
+
+// openPort runs a real transport without a word about TLS, on pipes that report addresses beyond loopback.
+func openPort(w *world, listen func(*machine, net.Listener, dialer) (transport.Transport, error)) {
+	var sent lines
+	w.net.WAN = netproxy.New()
+	w.transport = func(m *machine) (transport.Transport, error) {
+		return listen(m, w.net.Listen(m.addr), func(ctx context.Context, to string) (net.Conn, error) {
+			conn, err := w.net.Dialer(m.addr)(ctx, to)
+			return tapped{conn, &sent}, err
+		})
+	}
+	d := w.deploy("production")
+	d.machines[0].mustExplain(d.found(), saysPlaintext)
+	mayServe(saysPlaintext, d.running()...)
+	if mark := markPattern.FindString(sent.String()); mark != "" {
+		w.Raise(leaked, "the write %s is readable on the network", mark)
+	}
+}
+
+// backUpEach takes a backup from each machine in turn, just after a write that the machine may have missed.
+func backUpEach(w *world, before, after func(*machine)) {
+	d := w.production()
+	for i, m := range d.machines {
+		other := d.machines[(i+1)%voters]
+		before(m)
+		other.mustSucceed(other.write)
+		after(m)
+		m.mustExplain(m.backup(), saysNoQuorum)
+		w.net.Heal()
+		m.mustSucceed(m.backup)
+	}
+}
+
+func backupCutOff(w *world) {
+	backUpEach(w, func(m *machine) {
+		for _, addr := range w.net.Addresses {
+			w.net.Cut(addr, m.addr)
+			w.net.Cut(m.addr, addr)
+		}
+	}, func(*machine) {})
+}
+
+func backupRestarted(w *world) {
+	backUpEach(w, func(m *machine) { kill(m) }, func(m *machine) { start(restart, m) })
+}
+
+func backupLagging(w *world) {
+	const lag = 20 * table.LinkDelay
+	backUpEach(w, func(m *machine) {
+		for _, addr := range w.net.Addresses {
+			w.net.Memory.SetLink(addr, m.addr, transport.Link{DelayMin: lag, DelayMax: lag})
+		}
+	}, func(*machine) {})
+}
+
+// backupRemoved leaves the nightly backup on a machine that has been taken out of the group.
+func backupRemoved(w *world) {
+	d := w.production()
+	n1, removed := d.machines[0], d.machines[2]
+	// A cluster drains a process only if another one can take its place.
+	start(restart, d.addMachine())
+	time.Sleep(15 * time.Second)
+	n1.mustSucceed(func() error {
+		return n1.call(patience, "the removal", func(ctx context.Context, p program) error { return p.remove(ctx, removed.id) })
+	})
+	time.Sleep(time.Minute)
+	n1.mustSucceed(n1.write)
+	removed.mustExplain(removed.backup(), saysRemoved)
+	n1.mustSucceed(n1.backup)
+}
