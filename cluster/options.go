@@ -70,6 +70,9 @@ type Options struct {
 	// contrib/pebblestate. To learn o.ArchiveAge, it also calls Configure for each group that has moved away, and has left
 	// its entries in this process's archive.
 	Configure func(name string, o *node.Options)
+
+	// keepsFormat1 lets tests make this process lead the directory group as release 15 does; see [Cluster.upgraded].
+	keepsFormat1 bool
 }
 
 const maxReplicas = 15

@@ -81,7 +81,6 @@ func (r *rig) join(n int) {
 			return len(r.state(id).Processes()) < n
 		})
 	})
-	// The version rises only while all processes answer, and a test may kill one at once.
 	if !r.holds {
 		r.eventually("the directory has its version", func() bool {
 			return !slices.ContainsFunc(r.ids(), func(id raft.PeerID) bool { return !r.up[id].upgraded() })
@@ -120,7 +119,7 @@ func (r *rig) start(id raft.PeerID) *Cluster {
 		o.Bootstrap = cmp.Or(o.Bootstrap, node.BootstrapIfEmpty) // a wrapper hides that the transport is in memory
 	}
 	if r.holds {
-		h.Transport = withholding{h.Transport}
+		h.Transport, o.keepsFormat1 = withholding{h.Transport}, true
 	}
 	c, err := Start(r.t.Context(), h, cmp.Or(r.app, tallyApp), o)
 	require.NoError(r.t, err)

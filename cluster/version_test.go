@@ -61,6 +61,24 @@ func TestDirectoryHasFormat1WhileRelease15HoldsIt(t *testing.T) {
 	})
 }
 
+// Format 1 can't end a group before its deletion, nor restore a backup into a hidden group.
+func TestDirectoryLeavesFormat1BesideAProcessThatHoldsIt(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		r := newRigInFormat1(t)
+		r.stop(r.ids()...)
+		r.start("n3")
+		r.holds = false
+		r.start("n1")
+		r.start("n2")
+		r.eventually("the directory has a leader", func() bool { return r.up["n1"].pilot.Node() != nil && r.up["n1"].sync(r.minute()) == nil })
+		_, err := r.up["n1"].pilot.Node().TransferLeadership(r.minute(), "n1")
+		require.NoError(t, err)
+
+		r.eventually("the version has risen", r.up["n3"].upgraded)
+	})
+}
+
 func TestHoldVersionLeavesAllFeaturesOn(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {

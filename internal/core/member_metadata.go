@@ -100,7 +100,7 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 	h := &metadata.Evidence{
 		Now: c.now, Reports: map[raft.PeerID]*message.Report{},
 		Commit: c.log.Commit(), Last: c.log.Last().Index, ComparisonDue: c.verificationDue(),
-		Patience: c.times.catchUp, MaxBytes: metadata.MaxBytes(c.o.MaxEntryBytes),
+		LeastVersion: c.o.LeastVersion, Patience: c.times.catchUp, MaxBytes: metadata.MaxBytes(c.o.MaxEntryBytes),
 	}
 	add := func(id raft.PeerID) {
 		h.Reports[id] = c.reportOf(id)

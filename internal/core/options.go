@@ -58,6 +58,8 @@ type Options struct {
 
 	// Version is the version of the state machine; see package metadata.
 	Version uint32
+	// LeastVersion is a version that every member is known to support without having reported it. It is at most Version.
+	LeastVersion uint32
 	// Labels are key-value pairs that describe this member. The caller must validate them, and must not modify the map
 	// afterwards.
 	Labels map[string]string

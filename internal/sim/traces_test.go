@@ -165,6 +165,8 @@ func TestEverySettingIsTraced(t *testing.T) {
 		"HostMemory MinFetchBytes",
 		// No simulated schema is large enough to be shortened.
 		"ShortSchema",
+		// Only the directory of a cluster has this option, and the histories play it.
+		"LeastVersion",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			played[name] = true

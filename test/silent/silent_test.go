@@ -2,12 +2,14 @@ package silent
 
 import (
 	"bytes"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -86,6 +88,14 @@ func TestSilentMemberWeakensNoGuarantee(t *testing.T) {
 				bubble.Run(t, f.name+"/cluster/"+s.name, func(t *testing.T) { play(newCluster(t, s)) })
 			}
 		}
+	}
+	// In the directory's first format, clients would see a group before it is restored, and a deletion could lose an event.
+	for _, s := range silences {
+		bubble.Run(t, "staged restores/cluster/"+s.name, func(t *testing.T) {
+			answer := httptest.NewRecorder()
+			admin.ClusterHandler(newCluster(t, s).cluster).ServeHTTP(answer, httptest.NewRequest("GET", "/cluster/groups", nil))
+			require.Regexp(t, `"stages": ?true`, answer.Body.String())
+		})
 	}
 }
 

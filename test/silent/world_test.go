@@ -45,6 +45,8 @@ type world struct {
 	dirs map[raft.PeerID]string
 	// to is where commands and queries go.
 	to typed.Target
+	// cluster is a running process, or nil if the world is a group.
+	cluster *cluster.Cluster
 	// leader returns the leader of the group that gets the commands.
 	leader func() *node.Node
 	// startSilent starts the silent member, and returns a function that stops it.
@@ -189,7 +191,7 @@ func newCluster(t *testing.T, s silence) *world {
 	up = up[:len(up)-1]
 	time.Sleep(3 * time.Second)
 
-	w.to = up[0].Group("g")
+	w.cluster, w.to = up[0], up[0].Group("g")
 	w.leader = func() *node.Node {
 		return w.awaitLeader(func() (all []*node.Node) {
 			for _, c := range up {

@@ -25,9 +25,10 @@ type Evidence struct {
 	// Reports holds the metadata recently reported by the leader and each peer that it replicates to. The value is nil
 	// if a peer has sent none.
 	Reports map[raft.PeerID]*message.Report
-	// Expected lists the members from which the leader expects a state machine hash. They seem to be up, and are new
-	// enough to send one.
+	// Expected lists the members from which the leader expects a state machine hash. They seem to be up.
 	Expected []raft.PeerID
+	// LeastVersion is a state machine version that needs no report.
+	LeastVersion uint32
 
 	Commit, Last raft.Index
 	// ComparisonDue is set if it is time for the periodic comparison of the members' state machines.

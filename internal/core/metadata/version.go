@@ -14,7 +14,7 @@ import (
 // stops at the configuration entry, before it reaches those commands.
 
 // raiseVersion raises the group's state machine version to the highest one that all members allow, and reports whether
-// it did. It needs a recent report from every member. The versions stored in the configuration are not enough, because
+// it did. Beyond h.LeastVersion, it needs a recent report from every member. The versions stored in the configuration are not enough, because
 // a member that is down may be in the middle of a downgrade.
 func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	lowest := uint32(math.MaxUint32)
@@ -24,10 +24,12 @@ func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 			continue
 		}
 		if r == nil {
-			return false
+			lowest = 0
+			break
 		}
 		lowest = min(lowest, r.Allows())
 	}
+	lowest = max(lowest, h.LeastVersion)
 	if lowest <= next.Version {
 		return false
 	}

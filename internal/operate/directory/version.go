@@ -6,6 +6,9 @@ import "slices"
 // node.Options.Version. Only version 1 commands enter the log until all members support this version.
 const Version = 2
 
+// LeastVersion is the newest format version that the previous release reads, so no process has to announce it.
+const LeastVersion = 2
+
 // Version returns the format version that a member needs to apply the command. The state's format version is derived
 // from it, so every command that stores a new kind of data must be listed here.
 func (c *Command) Version() uint32 {
