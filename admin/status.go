@@ -128,8 +128,12 @@ func (h *handler) members(w http.ResponseWriter, _ *http.Request) {
 }
 
 func statusOfNode(n *node.Node) adminjson.Status {
-	s, m := n.Status(), n.Metrics()
-	out := statusOf(&s, n.Health())
+	s, h, m := n.Status(), n.Health(), n.Metrics()
+	out := statusOf(&s, h)
+	states := memberStates(n, &s, h)
+	for i := range out.Members {
+		out.Members[i].State = states[out.Members[i].ID]
+	}
 	out.EarliestState, out.EarliestEntry = m.EarliestState, m.EarliestEntry
 	out.Store = (*adminjson.Store)(m.State)
 	out.Usage = usageOf(&m)

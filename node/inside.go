@@ -51,6 +51,11 @@ func (i *nodeInside) IsTentative(life uint64) bool { return i.replica.IsTentativ
 // Leader returns the leader that the member knows, or zero.
 func (i *nodeInside) Leader() raft.Peer { return i.replica.View().Leader }
 
+// VotersWithoutLeader returns the other voters that the member hears while it knows no leader, and those that are silent.
+func (i *nodeInside) VotersWithoutLeader() (heard, silent []raft.PeerID) {
+	return i.replica.Latest.VotersWithoutLeader()
+}
+
 // Settled reports whether the member may serve reads without contacting the leader. It must be a voter that has applied
 // at least one entry, is not a witness, and has not diverged.
 func (i *nodeInside) Settled() bool { return i.replica.Settled() }

@@ -59,7 +59,7 @@ type ClusterProcess struct {
 	Missing int `json:"missing,omitempty"`
 }
 
-// The states of a process.
+// The states of a process. A [Member] can have the first three.
 const (
 	Up     = "up"
 	Failed = "failed" // the process answers, but its Host has failed

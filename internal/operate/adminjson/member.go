@@ -118,6 +118,9 @@ type Member struct {
 	Priority int    `json:"priority,omitempty"`
 	// Witness is true if the member is a witness, which has no state machine. Its Priority is reported as 0.
 	Witness bool `json:"witness,omitempty"`
+	// State is [Up], [Silent] or [Failed], as the reporting member sees it. It is empty if that member can't tell, and in
+	// the response of /members.
+	State string `json:"state,omitempty"`
 	// The remaining fields describe the member's progress. A leader reports them for all members, and a follower only
 	// for itself.
 	Durable   raft.Index `json:"durable,omitempty"` // the newest entry that is on its disk
