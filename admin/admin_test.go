@@ -190,6 +190,7 @@ func TestPage(t *testing.T) {
 		for _, l := range links {
 			require.Equal(t, 200, get("/"+l[1]).Code, l[1])
 		}
+		require.Equal(t, 200, get("/knowledge.js").Code, "only other scripts name it")
 		refuse := admin.WithAuthorize(func(*http.Request) error { return admin.ErrPassword })
 		refused := get("/", refuse)
 		require.Equal(t, 401, refused.Code)

@@ -104,6 +104,16 @@ func TestHostRoutesByGroup(t *testing.T) {
 	})
 }
 
+func TestBrowserGetsThePageOfAMissingGroup(t *testing.T) {
+	withHosts(t, func(t *testing.T, c hosts) {
+		require.Contains(t, c.ask(404, "GET /?group=b").body["error"], `has no group "b"`)
+		r := requestOf("GET /?group=b", nil)
+		r.Header.Set("Accept", "text/html,*/*")
+		require.Contains(t, c.serve(200, r).Body.String(), "page.js")
+		c.serve(401, r, admin.WithAuthorize(func(*http.Request) error { return admin.ErrPassword }))
+	})
+}
+
 func TestSingleMemberAcceptsItsOwnGroup(t *testing.T) {
 	withGroup(t, func(t *testing.T, g *rafttest.Group) {
 		n := g.Node("n1")

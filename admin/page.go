@@ -5,6 +5,7 @@ import (
 	"embed"
 	"io/fs"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -17,8 +18,29 @@ const URLLabel = "admin-url"
 //go:embed page
 var pageFiles embed.FS
 
-// groupPageFiles are the files that the page of one group loads.
-var groupPageFiles = []string{"page.css", "page.js", "parts.js", "usage.js", "icon.svg"}
+// pageAssets are the paths of the scripts, styles and pictures that the pages load.
+var pageAssets = func() (paths []string) {
+	files, _ := pageFiles.ReadDir("page") // fails only for an invalid name
+	for _, f := range files {
+		if !strings.HasSuffix(f.Name(), ".html") {
+			paths = append(paths, "/"+f.Name())
+		}
+	}
+	return paths
+}()
+
+func (h *handler) serveAssets(mux *http.ServeMux) {
+	serve := h.get(Page().ServeHTTP)
+	for _, path := range pageAssets {
+		mux.Handle("GET "+path, serve)
+	}
+}
+
+// opensPage reports whether r comes from a browser that opens the page at path. A browser gets the page even if the
+// group or its process is gone. The page then shows the error of its own request for the status.
+func opensPage(r *http.Request, path string) bool {
+	return r.Method == http.MethodGet && path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html")
+}
 
 // Page returns the web page that shows a group. [Handler] serves the page with the status of its own member. A program
 // that watches several members can serve the page with a /status of its own, as the counter example does.

@@ -1,56 +1,107 @@
 // Shows a cluster: its verdict, its processes by zone, its moves, and a table of some groups. What
 // it loads does not grow with the number of groups, and it wakes none of them.
 
-import { $, count, fill, finding, get, keepShowing, make, named, number, show, showFailure, size } from "./parts.js";
+import { get, pageOfProcess, search } from "./api.js";
+import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
+import { dismiss, gone, observe, traceOf } from "./losses.js";
+import { $, count, fill, finding, headcount, join, link, make, number, plural, say, sayOf, show, size } from "./parts.js";
+import { findGroup, problemsOf, showTable } from "./table.js";
 import { showUsage } from "./usage.js";
 
-const link = (text, href) => Object.assign(make("a", "", text), { href });
-const pageOf = id => `./~${encodeURIComponent(id)}/`;
-const plural = (n, one, many) => `${number(n)} ${n === 1 ? one : many}`;
+/**
+ * The last answer to /cluster.
+ * @type {any}
+ */
+let cluster;
 
-function summary({ health, directory, processes }) {
-  const states = health.groups, all = Object.values(states).reduce((a, b) => a + b);
-  if (health.ok) {
-    return `${count(all)} on ${plural(processes.length, "process", "processes")}, no problems.`;
+/** @param {string} id */
+const isUp = id => cluster.processes.some((/** @type {any} */ p) => p.id === id && p.state === "up");
+
+/** @param {string[]} voters */
+const running = voters => headcount(voters.filter(isUp).length, voters.length);
+
+/**
+ * judge says first whether the groups can write.
+ * @returns {import("./knowledge.js").Verdict}
+ */
+function judge() {
+  const { health, directory, processes } = cluster;
+  /** @type {Record<string, number>} */
+  const states = health.groups;
+  const all = Object.values(states).reduce((a, b) => a + b), writable = states.ok + states.degraded;
+  const troubles = join(
+    !directory.quorum && `The directory has no quorum${directory.voters ? `: ${running(directory.voters)}` : ""}.`,
+    say(processes.filter((/** @type {any} */ p) => p.state !== "up").length, "process is down", "processes are down"),
+    say(states.degraded, "group is degraded", "groups are degraded"),
+    say(states.unconfirmed, "group was not seen to work yet", "groups were not seen to work yet"),
+  ) || say(health.problems?.length, "problem", "problems");
+  const rest = join(troubles || `${count(all)} on ${plural(processes.length, "process", "processes")}, no problems.`,
+    sayOf(gone().filter(p => !p.drained).map(p => p.id), "has died, and was replaced", "have died, and were replaced"));
+  const tab = troubles && "degraded";
+  if (states.unavailable) {
+    return { writes: "no", tab: "can't write", headline: join(`${number(states.unavailable)} of ${count(all)} can't write.`, rest) };
   }
-  const say = (n, one, many) => (n ? `${plural(n, one, many)}. ` : "");
-  const down = processes.filter(p => p.state !== "up").length;
-  const troubles = (directory.quorum ? "" : "The directory has no quorum. ") +
-    say(down, "process is down", "processes are down") +
-    say(states.unavailable, "group takes no commands", "groups take no commands") +
-    say(states.degraded, "group is degraded", "groups are degraded");
-  return troubles || `${plural(health.problems.length, "problem", "problems")}.`;
+  if (all === 0) return { writes: "unknown", tab, headline: rest };
+  if (writable < all) {
+    return { writes: "unknown", tab, headline: join(`${number(writable)} of ${count(all)} can write.`,
+      say(states.creating, "is being created", "are being created"), say(states.deleting, "is being deleted", "are being deleted"),
+      say(states.unlisted, "is unlisted", "are unlisted"), rest) };
+  }
+  return { writes: "yes", tab, headline: join("Every group can write.", rest) };
 }
 
 // Zones and processes.
 
-function card(p, { directory, health }, most) {
-  const up = p.state === "up", bar = make("div", "");
+/**
+ * @param {any} p a process that the cluster lists
+ * @param {number} most the most replicas that any process has
+ * @param {boolean} old the page's data is old
+ */
+function card(p, most, old) {
+  const { directory, health } = cluster, up = p.state === "up", bar = make("div", "");
   bar.style.width = `${100 * p.replicas / most}%`;
-  const state = p.state + (p.retired ? ", retired" : p.drained ? ", drained" : p.no_leaders ? ", no leaders" : "");
+  const state = (old ? "unknown" : p.state) + (p.retired ? ", retired" : p.drained ? ", drained" : p.no_leaders ? ", no leaders" : "");
   const stored = p.missing ? `${number(p.replicas - p.missing)} of ` : "";
   const facts = make("p", "facts", make("b", "", stored + number(p.replicas)),
     p.replicas === 1 ? " replica, leads " : " replicas, leads ", make("b", "", number(p.leaders)));
   const place = make("p", "facts", p.addr);
   if (directory.voters?.includes(p.id)) {
     const role = p.id === directory.leader ? "directory leader" : "directory voter";
-    place.append(", ", up ? link(role, `${pageOf(p.id)}directory/`) : role);
+    place.append(", ", up ? link(role, `${pageOfProcess(p.id)}directory/`) : role);
   }
   const own = up ? (health.problems ?? []).filter(f => f.member === p.id && f.kind !== "unconfirmed") : [];
   const troubles = own.length ? [make("p", "facts", make("b", "", [...new Set(own.map(f => f.kind))].join(", ")))] : [];
-  return make("div", `member ${!up ? "down" : own.length ? "candidate" : p.drained ? "unknown" : ""}`,
-    make("h4", "", up ? link(p.id, pageOf(p.id)) : p.id, make("span", "role", state)),
-    make("div", "log", bar), facts, place, ...troubles);
+  const trace = traceOf(p.id) ? [make("p", "facts", traceOf(p.id))] : [];
+  return make("div", `member ${old ? "unknown" : !up ? "down" : own.length ? "candidate" : p.drained ? "drained" : ""}`,
+    make("h4", "", up ? link(p.id, pageOfProcess(p.id)) : p.id, make("span", "role", state)),
+    make("div", "log", bar), facts, place, ...troubles, ...trace);
 }
 
-function showZones(cluster) {
+/** @param {{id: string, addr: string}} p a process that the cluster no longer lists */
+function cardOfGone({ id, addr }) {
+  return make("div", "member gone", make("h4", "", id, make("span", "role", "gone")), make("p", "facts", addr),
+    make("p", "facts", traceOf(id)), Object.assign(make("button", "", "Dismiss"), { value: id, ariaLabel: `Dismiss ${id}` }));
+}
+
+let isOld = false;
+
+function showZones() {
   const most = Math.max(1, ...cluster.processes.map(p => p.replicas));
-  const zones = [...Map.groupBy(cluster.processes, p => p.zone ?? "")];
+  const cardOf = (/** @type {any} */ p) => (p.state === "gone" ? cardOfGone(p) : card(p, most, isOld));
+  const zones = [...Map.groupBy([...cluster.processes, ...gone()], p => p.zone ?? "")];
   // A process without a zone is a zone of its own.
   fill($("zones"), zones.flatMap(([zone, processes]) => (zone
-    ? make("div", "zone", make("h3", "", zone), ...processes.map(p => card(p, cluster, most)))
-    : processes.map(p => make("div", "zone", make("h3", "", "no zone"), card(p, cluster, most))))));
+    ? make("div", "zone", make("h3", "", zone), ...processes.map(cardOf))
+    : processes.map(p => make("div", "zone", make("h3", "", "no zone"), cardOf(p))))));
 }
+
+$("zones").onclick = ({ target }) => {
+  if (target.tagName !== "BUTTON") return;
+  dismiss(target.value);
+  $("zones-title").focus();
+  showZones();
+  announce(judge());
+};
 
 // Beside them.
 
@@ -94,61 +145,47 @@ function showShares(states) {
   }));
 }
 
-const pageRows = 25;
-const filter = $("filter").elements;
-let pages = [], next, asked = 0; // pages: the last group of each page before this one
-
+/** @param {any} g */
 function nameOf(g) {
-  const at = g.leader ?? g.replicas?.[0];
+  const at = g.leader ?? g.replicas?.find(isUp);
   if (!at || g.state === "creating" || g.state === "deleting") return g.name;
-  return link(g.name, `${pageOf(at)}?${new URLSearchParams({ group: g.group })}`);
+  return link(g.name, pageOfProcess(at) + search({ group: g.group }));
 }
 
-async function showTable() {
-  const mine = ++asked;
-  const list = await get("cluster/groups", {
-    prefix: filter.prefix.value.trim(), state: filter.state.value, after: pages.at(-1),
-    limit: pageRows,
-  });
-  if (mine !== asked) return; // the filter has changed meanwhile
-  next = list.next;
-  $("next").disabled = !next;
-  $("previous").disabled = pages.length === 0;
-  show($("matches"), count(list.total));
-  fill($("rows"), list.groups.map(g => make("tr", "", ...[
-    nameOf(g), g.state + (g.sleeping ? ", sleeping" : ""), g.leader ?? "-", number(g.applied ?? 0),
-    g.snapshot_bytes ? size(g.snapshot_bytes) : "-", g.voters?.join(", ") ?? "-",
-    g.problems?.map(f => `${f.member ?? ""} ${f.kind}`).join(", ") ?? "",
-  ].map(cell => make("td", "", cell)))));
-}
+/** @param {any} g */
+const cells = g => [
+  nameOf(g), g.state + (g.sleeping ? ", sleeping" : ""), g.leader ?? "-", number(g.applied ?? 0),
+  g.snapshot_bytes ? size(g.snapshot_bytes) : "-", g.voters?.join(", ") ?? "-",
+  (g.state === "unavailable" && g.voters ? `${running(g.voters)}: ` : "") + problemsOf(g),
+];
 
-function turnTo(before) {
-  pages = before;
-  next = undefined;
-  showTable().catch(showFailure);
-}
-$("filter").oninput = () => turnTo([]);
-$("filter").onsubmit = e => e.preventDefault();
-$("next").onclick = () => next && turnTo([...pages, next]);
-$("previous").onclick = () => turnTo(pages.slice(0, -1));
+const nothing = () => ["The cluster has no such group. Names are case-sensitive."];
+
 $("events").onclick = ({ target }) => {
-  if (target.tagName !== "BUTTON") return;
-  [filter.prefix.value, filter.state.value] = [target.textContent, ""];
-  filter.prefix.focus();
-  turnTo([]);
+  if (target.tagName === "BUTTON") findGroup(target.textContent);
 };
 
-keepShowing(async () => {
-  const cluster = await get("cluster");
-  document.title = named(`Raft cluster${cluster.cluster ? ` ${cluster.cluster}` : ""}`);
-  show($("title"), `${document.title}, as ${cluster.id} sees it`);
-  show($("summary"), summary(cluster));
-  if (filter.state.length === 1) {
-    filter.state.append(...Object.keys(cluster.health.groups).map(name => new Option(name)));
-  }
-  showZones(cluster);
+whenOld(() => {
+  isOld = true;
+  if (cluster) showZones();
+});
+
+// The answer to /cluster waits for the other processes. So the cheaper /status shows whether this process is up.
+await keepAsking(async () => {
+  const status = await get("status");
+  introduce({ title: `Raft cluster${status.cluster ? ` ${status.cluster}` : ""}, as ${status.id} sees it`, source: status.id });
+  showUsage(status);
+});
+
+keepAsking(async () => {
+  cluster = await get("cluster");
+  isOld = false;
+  observe(cluster);
+  announce(judge());
+  $("groups").hidden = $("beside").hidden = false;
+  showZones();
   showShares(cluster.health.groups);
   showMoves(cluster.repair);
   showFindings(cluster.health);
-  await Promise.all([showTable(), get("status").then(showUsage)]);
-});
+  await showTable({ path: "cluster/groups", states: Object.keys(cluster.health.groups), cells, nothing });
+}, { slow: true });

@@ -1,25 +1,38 @@
 // Shows all groups of a Host: a square for each, and a table of some. It wakes none of them.
 
-import { $, count, fill, finding, get, keepShowing, make, named, number, show, showFailure, size } from "./parts.js";
+import { get, program, search } from "./api.js";
+import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
+import { $, count, fill, finding, join, link, make, number, say, show, showLink, size } from "./parts.js";
+import { problemsOf, showTable } from "./table.js";
 import { showUsage } from "./usage.js";
 
-const address = group => `?${new URLSearchParams({ group })}`;
-const link = group => Object.assign(make("a", "", group), { href: address(group) });
+const address = group => search({ group });
+const linkTo = group => link(group, address(group));
 
 let host, groups = [];
 
-function summary({ groups: states, can_commit: canCommit }) {
-  if (host.fault) return `This process has failed: ${host.fault}`;
-  const all = Object.values(states).reduce((a, b) => a + b);
-  if (all === 0) return "This process has no groups.";
-  const say = (n, one, many) => (n ? `${count(n)} ${n === 1 ? one : many}. ` : "");
-  const troubles = say(states.unavailable, "takes no commands here", "take no commands here") +
-    say(states.unstarted, "is not started", "are not started") +
-    say(states.degraded, "is degraded", "are degraded") +
-    say(states.removed, "has removed this member", "have removed this member");
-  if (troubles) return `${troubles}${number(states.ok)} of ${number(all)} are fine.`;
-  if (!canCommit || states.unconfirmed) return "Not all members were seen to work yet.";
-  return `${count(all)}, no problems. ${host.id} leads ${number(host.groups.leading)}.`;
+/**
+ * judge says first whether the groups can write.
+ * @param {{groups: Record<string, number>, can_commit: boolean}} health
+ * @returns {import("./knowledge.js").Verdict}
+ */
+function judge({ groups: states, can_commit: canCommit }) {
+  if (host.fault) return { writes: "no", tab: "failed", headline: `No group can write here: this process has failed: ${host.fault}` };
+  const all = Object.values(states).reduce((a, b) => a + b), writable = states.ok + states.degraded;
+  if (all === 0) return { writes: "unknown", headline: "This process has no groups." };
+  const troubles = join(say(states.unstarted, "is not started", "are not started"),
+    say(states.degraded, "is degraded", "are degraded"),
+    say(states.removed, "has removed this member", "have removed this member"),
+    say(states.unconfirmed, "was not seen to work yet", "were not seen to work yet"));
+  if (states.unavailable) {
+    return { writes: "no", tab: "can't write", headline: join(`${number(states.unavailable)} of ${count(all)} can't write here.`, troubles) };
+  }
+  if (writable < all) {
+    return { writes: "unknown", tab: "degraded", headline: join(`${number(writable)} of ${count(all)} can write here.`, troubles) };
+  }
+  if (!canCommit) return { writes: "unknown", tab: "unknown", headline: join("It is not known yet whether all groups can write.", troubles) };
+  return { writes: "yes", tab: troubles && "degraded", headline: join(`Every group can write, as far as ${host.id} can tell.`,
+    troubles || `${count(all)}, no problems. ${host.id} leads ${number(host.groups.leading)}.`) };
 }
 
 // The map. A group has the first look that fits. Those with a problem are drawn larger, so that one
@@ -30,6 +43,7 @@ const looks = [
   { text: "not started", color: "text", large: true, fits: g => g.state === "unstarted" },
   { text: "degraded", color: "candidate", large: true,
     fits: g => g.state !== "ok" && g.state !== "unconfirmed" },
+  { text: "not seen to work yet", color: "soft", fits: g => g.state === "unconfirmed" },
   { text: "sleeping", color: "unknown", fits: g => g.sleeping },
   { text: "awake, led here", color: "leader", fits: g => g.leader === host.id },
   { text: "awake, led elsewhere", color: "follower", fits: () => true },
@@ -51,9 +65,13 @@ function drawMap() {
   const shown = looks.filter(look => places.has(look)).reverse(); // the worst on top
   for (const look of shown) {
     const grow = look.large && places.get(look).length < 100 ? 2 : 0, size = side - gap + 2 * grow;
+    const edge = Math.max(1, Math.floor(gap / 2));
     pen.fillStyle = style.getPropertyValue(`--${look.color}`);
     for (const i of places.get(look)) {
-      pen.fillRect(i % columns * side - grow, Math.floor(i / columns) * side - grow, size, size);
+      const x = i % columns * side - grow, y = Math.floor(i / columns) * side - grow;
+      // A larger square would touch its neighbors, so clear an edge around it.
+      if (grow) pen.clearRect(x - edge, y - edge, size + 2 * edge, size + 2 * edge);
+      pen.fillRect(x, y, size, size);
     }
   }
   fill($("legend"), shown.map(look => {
@@ -94,7 +112,7 @@ function showLeaders() {
 
 function showFindings({ problems = [], warnings = [] }) {
   const item = look => f => make("li", look, make("b", "", count(f.groups)),
-    finding(f), ...f.examples.map(link));
+    finding(f), ...f.examples.map(linkTo));
   const all = [...problems.map(item("down")), ...warnings.map(item(""))];
   fill($("events"), all.length ? all : [make("li", "facts",
     "None. Only the leader of a group knows how its other members are.")]);
@@ -102,55 +120,37 @@ function showFindings({ problems = [], warnings = [] }) {
 
 // The table.
 
-const pageRows = 25;
-const filter = $("filter").elements;
-let pages = [], next, asked = 0; // pages: the last group of each page before this one
+/** @param {any} g */
+const cells = g => [
+  linkTo(g.group), state(g), g.leader ?? "-", String(g.term ?? "-"), number(g.applied ?? 0),
+  g.snapshot_bytes ? size(g.snapshot_bytes) : "-", g.voters?.join(", ") ?? "-", problemsOf(g),
+];
 
-async function showTable() {
-  const mine = ++asked;
-  const list = await get("groups", {
-    prefix: filter.prefix.value.trim(), state: filter.state.value, after: pages.at(-1),
-    limit: pageRows,
-  });
-  if (mine !== asked) return; // the filter has changed meanwhile
-  next = list.next;
-  $("next").disabled = !next;
-  $("previous").disabled = pages.length === 0;
-  show($("matches"), count(list.total));
-  fill($("rows"), list.groups.map(g => make("tr", "", ...[
-    link(g.group), state(g), g.leader ?? "-", g.term ?? "-", number(g.applied ?? 0),
-    g.snapshot_bytes ? size(g.snapshot_bytes) : "-", g.voters?.join(", ") ?? "-",
-    g.problems?.map(f => `${f.member ?? ""} ${f.kind}`).join(", ") ?? "",
-  ].map(cell => make("td", "", cell)))));
-}
-
-function turnTo(before) {
-  pages = before;
-  next = undefined;
-  showTable().catch(showFailure);
-}
-$("filter").oninput = () => turnTo([]);
-$("filter").onsubmit = e => e.preventDefault();
-$("next").onclick = () => next && turnTo([...pages, next]);
-$("previous").onclick = () => turnTo(pages.slice(0, -1));
+/** @param {string} prefix */
+const nothing = prefix => [`${host.id} has no such group, but other processes may have it. `,
+  program.clusterPage ? link("Search the whole cluster", program.clusterPage + search({ prefix }))
+    : "Look at their pages, or use raftctl groups."];
 
 async function allGroups(after) {
   const list = await get("groups", { brief: true, limit: 100_000, after });
   return list.next ? list.groups.concat(await allGroups(list.next)) : list.groups;
 }
 
-async function update() {
-  [host, groups] = await Promise.all([get("status"), allGroups(), showTable()]);
-  document.title = named(`Raft groups of ${host.id}${host.cluster ? `, cluster ${host.cluster}` : ""}`);
-  show($("title"), document.title);
-  show($("summary"), summary(host.health));
-  if (filter.state.length === 1) {
-    filter.state.append(...Object.keys(host.health.groups).map(name => new Option(name)));
-  }
-  drawMap();
-  showLeaders();
+const showWayOut = () => showLink($("to-cluster"), program.clusterPage, "The whole cluster");
+whenOld(showWayOut);
+
+await keepAsking(async () => {
+  host = await get("status");
+  introduce({ title: `Raft groups of ${host.id}${host.cluster ? `, cluster ${host.cluster}` : ""}`, source: host.id });
+  announce(judge(host.health));
+  $("groups").hidden = $("beside").hidden = false;
+  showWayOut();
   showUsage(host);
   showFindings(host.health);
-}
+});
 
-keepShowing(update);
+keepAsking(async () => {
+  [groups] = await Promise.all([allGroups(), showTable({ path: "groups", states: Object.keys(host.health.groups), cells, nothing })]);
+  drawMap();
+  showLeaders();
+}, { slow: true });

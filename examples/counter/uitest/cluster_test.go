@@ -57,7 +57,7 @@ func TestPageOfACluster(t *testing.T) {
 	}
 	await(t, ctx, "the size of a snapshot", says("#rows tr:nth-child(2) td:nth-child(5)", "B"))
 
-	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next:enabled"))))
+	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next[aria-disabled=false]"))))
 	await(t, ctx, "the second page", says("#rows a", "shard-0025"))
 	must(chromedp.Do(ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "shard-001")))
 	await(t, ctx, "the filter", says("#matches", "10 groups")+"&&"+says("#rows a", "shard-0010"))

@@ -33,11 +33,11 @@ func TestPageOfAHost(t *testing.T) {
 	broken := name(*groups * 2 / 3)
 	n, _ := host.Group(broken)
 	go func() { _, _ = put.Do(ctx, n, "") }() // stops the members
-	await(t, ctx, "the broken group", summary("1 group takes no commands here"))
+	await(t, ctx, "the broken group", summary(fmt.Sprintf("1 of %d groups can't write here", *groups)))
 	await(t, ctx, "a link to it", says("#events a", string(broken)))
 	await(t, ctx, "its square", says("#legend", "1 unavailable"))
 
-	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next"))))
+	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next[aria-disabled=false]"))))
 	await(t, ctx, "the second page", says("#rows a", "shard-0025"))
 	must(chromedp.Do(ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "shard-001")))
 	await(t, ctx, "the filter", says("#matches", "10 groups")+"&&"+says("#rows a", "shard-0010"))
@@ -116,4 +116,22 @@ func startHosts(t *testing.T) (last *node.Host) {
 // says is true when the first element that a selector finds has the text.
 func says(selector, text string) string {
 	return fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text)
+}
+
+func TestNeighborsOnTheMapStayApart(t *testing.T) {
+	ctx := openRoutes(t, "/host.html", map[string]func() string{
+		"/status": func() string {
+			return `{"id": "n1", "groups": {"leading": 0}, "health": {"groups": {"ok": 0, "degraded": 3, "unconfirmed": 1}}}`
+		},
+		"/groups": func() string {
+			return `{"total": 4, "groups": [{"group": "a", "state": "degraded"}, {"group": "b", "state": "degraded"},
+				{"group": "c", "state": "degraded"}, {"group": "d", "state": "unconfirmed"}]}`
+		},
+	})
+	await(t, ctx, "four squares", `(c => {
+		const row = c.getContext("2d").getImageData(0, 10, c.width, 1).data, painted = x => row[4 * x + 3] > 0;
+		return Array.from({length: c.width}, (_, x) => painted(x) && !painted(x - 1)).filter(Boolean).length === 4;
+	})(document.querySelector("#map"))`)
+	await(t, ctx, "an unconfirmed group that does not look well", says("#legend", "1 not seen to work yet"))
+	inspect(t, ctx, "map")
 }

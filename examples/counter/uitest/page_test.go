@@ -1,4 +1,4 @@
-// Package uitest uses the page of "counter --ui" and that of a Host in a real browser. It is a
+// Package uitest uses the pages of a group, a Host and a cluster in a real browser. It is a
 // module of its own, so that nobody else gets its dependencies.
 package uitest
 
@@ -22,7 +22,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
-var pictures = flag.String("pictures", "", "write the pictures of the README to this `directory`")
+var pictures = flag.String("pictures", "", "write the pictures of the tests that run to this `directory`")
 
 // TestKillTheLeader kills the leader by a click. Another member must lead, and no acknowledged
 // increment may be lost.
@@ -51,7 +51,7 @@ func TestKillTheLeader(t *testing.T) {
 	await(t, ctx, first+" to lead again", summary(first+" leads"))
 	await(t, ctx, "increments with all members", enough(1500))
 	press(t, ctx, "Kill -9 "+first)
-	await(t, ctx, "the group to keep working", summary(first+" is down, and the group keeps"))
+	await(t, ctx, "the group to keep working", summary(first+" is down. No voter to spare")+"&&"+summary("The group can write"))
 	await(t, ctx, "increments without "+first, enough(2000))
 	await(t, ctx, "no raw error", says(".member.down summary", "Unreachable")+`&& !document.body.innerText.includes("dial tcp")`)
 	await(t, ctx, "a correct counter", `document.querySelector("#check").className === "" &&
@@ -136,21 +136,62 @@ func open(t *testing.T, browser, url string, unreliable ...string) context.Conte
 	return ctx
 }
 
-// await waits until an expression is true in the page, and returns it as text.
+// await waits until an expression is true in the page, and returns it as text. The wait outlasts a navigation.
 func await(t *testing.T, ctx context.Context, what, expression string) string {
 	t.Helper()
-	value, err := chromedp.Run(ctx, chromedp.Poll[any](expression,
-		chromedp.WithPollingTimeout(40*time.Second), chromedp.WithPollingInterval(50*time.Millisecond)))
-	if err != nil {
-		text, _ := chromedp.Run(ctx, chromedp.Text(chromedp.CSS("body")))
-		t.Fatalf("waited for %s: %v\n%s", what, err, text)
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(launch.Patience); ; <-tick.C {
+		value, err := chromedp.Run(ctx, chromedp.Evaluate[string](`String((`+expression+`) || "")`))
+		if value != "" {
+			return value
+		}
+		if ctx.Err() != nil || time.Now().After(deadline) {
+			text, _ := chromedp.Run(ctx, chromedp.Evaluate[string](`document.title + "\n" + document.body.innerText`))
+			t.Fatalf("waited for %s: %v\n%s", what, err, text)
+		}
 	}
-	return fmt.Sprint(value)
+}
+
+// do runs actions in the browser.
+func do(t *testing.T, ctx context.Context, actions ...chromedp.Action[chromedp.Void]) {
+	t.Helper()
+	if err := chromedp.Do(ctx, actions...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// script is the action that runs JavaScript in the page.
+func script(text string) chromedp.Action[chromedp.Void] {
+	return chromedp.Evaluate[chromedp.Void](text)
+}
+
+// visit opens the page in a new browser. Its requests may fail, because the test breaks its server.
+func visit(t *testing.T, url string) context.Context {
+	browser := findBrowser()
+	if browser == "" {
+		t.Skip("needs Chromium or Chrome")
+	}
+	return open(t, browser, url, "http://")
+}
+
+// inspect requires the page to fit into a narrow window. With a directory for pictures, it photographs both sizes.
+func inspect(t *testing.T, ctx context.Context, state string) {
+	t.Helper()
+	name := strings.ReplaceAll(t.Name(), "/", "-") + "-" + state
+	do(t, ctx, chromedp.EmulateViewport(360, 700))
+	await(t, ctx, "a page that fits on a phone", `document.documentElement.scrollWidth <= 360`)
+	if *pictures != "" {
+		do(t, ctx, chromedp.Sleep(500*time.Millisecond)) // until the page has drawn itself again
+		savePicture(t, ctx, name+"-narrow.png", chromedp.CaptureScreenshot())
+	}
+	do(t, ctx, chromedp.EmulateViewport(1200, 800))
+	photograph(t, ctx, name+".png", "light")
 }
 
 // button finds a button by its name for screen readers.
 func button(name string) chromedp.CSS {
-	return chromedp.CSS(fmt.Sprintf(`button[aria-label=%q]:enabled`, name))
+	return chromedp.CSS(fmt.Sprintf(`button[aria-label=%q]:enabled:not([aria-disabled=true], [aria-busy=true])`, name))
 }
 
 // press uses a button by the keyboard.
@@ -177,10 +218,15 @@ func photograph(t *testing.T, ctx context.Context, file, scheme string) {
 			chromedp.Evaluate[chromedp.Void](`document.activeElement.blur()`),
 			chromedp.Sleep(500*time.Millisecond)) // until the page has drawn itself again
 	}
-	var picture []byte
-	if err == nil {
-		picture, err = chromedp.Run(ctx, chromedp.FullScreenshot(100))
+	if err != nil {
+		t.Fatal(err)
 	}
+	savePicture(t, ctx, file, chromedp.FullScreenshot(100))
+}
+
+func savePicture(t *testing.T, ctx context.Context, file string, take chromedp.Action[[]byte]) {
+	t.Helper()
+	picture, err := chromedp.Run(ctx, take)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(*pictures, file), picture, 0o644)
 	}

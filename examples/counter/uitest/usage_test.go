@@ -77,16 +77,23 @@ func TestPageOfAMemberOnDisk(t *testing.T) {
 
 // openStatus opens the page of a member whose status never changes.
 func openStatus(t *testing.T, status string) context.Context {
+	return openRoutes(t, "/", map[string]func() string{"/status": func() string { return status }})
+}
+
+// openRoutes opens a page whose requests are answered by functions.
+func openRoutes(t *testing.T, page string, routes map[string]func() string) context.Context {
 	browser := findBrowser()
 	if browser == "" {
 		t.Skip("needs Chromium or Chrome")
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", admin.Page())
-	mux.HandleFunc("/status", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, status) })
+	for path, answer := range routes {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, answer()) })
+	}
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
-	return open(t, browser, server.URL)
+	return open(t, browser, server.URL+page)
 }
 
 // texts is true when the visible texts of the elements that a selector finds, joined by "|", are as given.

@@ -1,0 +1,37 @@
+// Says where the page of a group is, and where its neighbors are.
+
+import { pageOfProcess, program, search } from "./api.js";
+import { $, showLink } from "./parts.js";
+
+/** The ID of the group if it is one of a Host's groups, and otherwise null. */
+export const hosted = new URLSearchParams(location.search).get("group");
+/** The query that names the group in a request. */
+export const query = search({ group: hosted });
+/** The label with the URL of a member's own page, see admin.URLLabel. */
+export const urlLabel = "admin-url";
+
+/**
+ * pageOf returns the address of a member's page, or "".
+ * @param {import("./group.js").Member} member
+ */
+export function pageOf({ id, description }) {
+  if (program.clusterPage) return pageOfProcess(id) + (query || "directory/");
+  // Members choose their labels, so a label may hold anything, such as a script.
+  try {
+    const { protocol, origin, pathname } = new URL(description?.labels?.[urlLabel] ?? "");
+    return /^https?:$/.test(protocol) ? `${origin}${pathname.replace(/\/*$/, "/")}${query}` : "";
+  } catch {
+    return "";
+  }
+}
+
+/**
+ * showWaysOut links to the lists of groups. If the page has no status, it also links to the group on another process.
+ * @param {string} self the process that serves the page, or "" while it does not answer
+ */
+export function showWaysOut(self) {
+  const { clusterPage } = program;
+  showLink($("all"), clusterPage || (hosted === null ? "" : "./"), "All groups");
+  showLink($("to-process"), clusterPage && self && pageOfProcess(self), `Groups of ${self}`);
+  showLink($("elsewhere"), clusterPage && query && !self ? clusterPage + query : "", "Look for this group on other processes");
+}
