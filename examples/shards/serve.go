@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
@@ -136,6 +137,8 @@ func (s *server) startShards(ctx context.Context, bootstrap bool) error {
 func (s *server) startShard(o node.Options) (*node.Node, error) {
 	state := &store{values: values{}}
 	o.StateMachine = state
+	// With this label, the status page of a shard links to the pages of its other members.
+	o.Labels = map[string]string{admin.URLLabel: "http://" + s.self.HTTP + "/raft"}
 	n, err := s.host.Start(o)
 	if err != nil {
 		return nil, err
