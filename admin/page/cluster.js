@@ -5,7 +5,7 @@ import { get, pageOfProcess, search } from "./api.js";
 import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
 import { dismiss, gone, observe, traceOf } from "./losses.js";
 import { $, count, fill, finding, headcount, join, link, make, number, plural, say, sayOf, show, size } from "./parts.js";
-import { findGroup, problemsOf, showTable } from "./table.js";
+import { findGroup, markListed, paleIfWorse, problemsOf, showTable } from "./table.js";
 import { showUsage } from "./usage.js";
 
 /**
@@ -187,5 +187,7 @@ keepAsking(async () => {
   showShares(cluster.health.groups);
   showMoves(cluster.repair);
   showFindings(cluster.health);
+  paleIfWorse(cluster.health.groups);
   await showTable({ path: "cluster/groups", states: Object.keys(cluster.health.groups), cells, nothing });
+  markListed(cluster.health.groups);
 }, { slow: true });

@@ -163,6 +163,17 @@ export function lookOf(m) {
 export const named = (m, role) => (!m.witness ? role : /^(voter|follower)$/.test(role) ? "witness" : `witness, ${role}`);
 
 /**
+ * countVoters says how many voters run, and how many are needed.
+ * @param {Member[]} members
+ */
+export function countVoters(members) {
+  const voters = members.filter(m => m.kind === "voter");
+  return headcount(voters.filter(m => m.state === "up").length, voters.length,
+    voters.some(m => m.state === "unknown") ? ["is known to run", "are known to run"]
+      : voters.some(m => m.why === "cut off") ? ["runs and is connected", "run and are connected"] : undefined);
+}
+
+/**
  * judge says first whether the group can write, and then why.
  * @param {View} view
  * @returns {import("./knowledge.js").Verdict}
@@ -173,8 +184,7 @@ export function judge({ members: all, self, leader, health, readFailed }) {
   const up = voters.filter(m => m.state === "up").length, unknown = voters.filter(m => m.state === "unknown").length;
   const needed = majority(voters.length), own = all.find(m => m.id === self);
   const down = sayOf(those(m => m.state === "down"), "is down", "are down");
-  const running = headcount(up, voters.length, unknown ? ["is known to run", "are known to run"]
-    : voters.some(m => m.why === "cut off") ? ["runs and is connected", "run and are connected"] : undefined);
+  const running = countVoters(all);
 
   /** @type {(why: string, ...more: string[]) => import("./knowledge.js").Verdict} */
   const no = (why, ...more) => ({ writes: "no", tab: "can't write", headline: join(`The group can't write: ${why}.`, ...more) });

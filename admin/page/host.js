@@ -1,9 +1,10 @@
 // Shows all groups of a Host: a square for each, and a table of some. It wakes none of them.
 
 import { get, program, search } from "./api.js";
+import { countVoters, understand } from "./group.js";
 import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
 import { $, count, fill, finding, join, link, make, number, say, show, showLink, size } from "./parts.js";
-import { problemsOf, showTable } from "./table.js";
+import { markListed, paleIfWorse, problemsOf, showTable } from "./table.js";
 import { showUsage } from "./usage.js";
 
 const address = group => search({ group });
@@ -12,11 +13,22 @@ const linkTo = group => link(group, address(group));
 let host, groups = [];
 
 /**
+ * countVotersOfOne says how many voters run in one of the groups that have no leader, or returns "".
+ * @param {{problems?: {kind: string, examples: string[]}[]}} health
+ */
+async function countVotersOfOne({ problems }) {
+  const group = problems?.find(f => f.kind === "no-leader")?.examples[0];
+  const status = group && await get("status", { group }).catch(() => undefined); // the group may be gone by now
+  return status?.members.length ? `In ${group}, ${countVoters(understand(status, undefined, false).members)}.` : "";
+}
+
+/**
  * judge says first whether the groups can write.
  * @param {{groups: Record<string, number>, can_commit: boolean}} health
+ * @param {string} voters the result of countVotersOfOne
  * @returns {import("./knowledge.js").Verdict}
  */
-function judge({ groups: states, can_commit: canCommit }) {
+function judge({ groups: states, can_commit: canCommit }, voters) {
   if (host.fault) return { writes: "no", tab: "failed", headline: `No group can write here: this process has failed: ${host.fault}` };
   const all = Object.values(states).reduce((a, b) => a + b), writable = states.ok + states.degraded;
   if (all === 0) return { writes: "unknown", headline: "This process has no groups." };
@@ -25,7 +37,7 @@ function judge({ groups: states, can_commit: canCommit }) {
     say(states.removed, "has removed this member", "have removed this member"),
     say(states.unconfirmed, "was not seen to work yet", "were not seen to work yet"));
   if (states.unavailable) {
-    return { writes: "no", tab: "can't write", headline: join(`${number(states.unavailable)} of ${count(all)} can't write here.`, troubles) };
+    return { writes: "no", tab: "can't write", headline: join(`${number(states.unavailable)} of ${count(all)} can't write here.`, voters, troubles) };
   }
   if (writable < all) {
     return { writes: "unknown", tab: "degraded", headline: join(`${number(writable)} of ${count(all)} can write here.`, troubles) };
@@ -142,15 +154,18 @@ whenOld(showWayOut);
 await keepAsking(async () => {
   host = await get("status");
   introduce({ title: `Raft groups of ${host.id}${host.cluster ? `, cluster ${host.cluster}` : ""}`, source: host.id });
-  announce(judge(host.health));
+  announce(judge(host.health, await countVotersOfOne(host.health)));
   $("groups").hidden = $("beside").hidden = false;
   showWayOut();
   showUsage(host);
   showFindings(host.health);
+  paleIfWorse(host.health.groups);
 });
 
 keepAsking(async () => {
-  [groups] = await Promise.all([allGroups(), showTable({ path: "groups", states: Object.keys(host.health.groups), cells, nothing })]);
+  const states = host.health.groups;
+  [groups] = await Promise.all([allGroups(), showTable({ path: "groups", states: Object.keys(states), cells, nothing })]);
   drawMap();
   showLeaders();
+  markListed(states);
 }, { slow: true });

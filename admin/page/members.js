@@ -57,7 +57,7 @@ function kept({ bytes, limit }) {
 /** @type {(m: Member, view: View, window: number) => string} */
 function logOf({ durable }, view, window) {
   if (durable === 0) return "Its log is empty.";
-  if (!durable) return `${view.health ? "The leader does not know" : "Only a leader knows"} how far its log is.`;
+  if (!durable) return `${view.health ? "The leader does not know" : "Only the leader knows"} how far its log is.`;
   const behind = view.newest - durable;
   return `log up to ${number(durable)}${behind > window / 20 ? `, ${number(behind)} behind` : ""}`;
 }

@@ -48,6 +48,29 @@ export async function showTable(current) {
   fill($("nothing"), list.total === 0 && prefix && !filter.state.value ? [make("span", "", ...current.nothing(prefix))] : []);
 }
 
+/**
+ * How many groups were in each state just before the lists on the page were loaded.
+ * @type {Record<string, number>}
+ */
+let listed = {};
+
+/**
+ * paleIfWorse makes the lists of groups look old if the headline counts more troubles than they show. They take longer to load.
+ * @param {Record<string, number>} states how many groups are in each state now
+ */
+export function paleIfWorse(states) {
+  $("groups").classList.toggle("old-lists", ["unavailable", "unstarted", "degraded"].some(state => states[state] > listed[state]));
+}
+
+/**
+ * markListed records that the lists of groups were loaded.
+ * @param {Record<string, number>} states how many groups were in each state before that load
+ */
+export function markListed(states) {
+  listed = states;
+  paleIfWorse(states);
+}
+
 /** @param {string[]} before */
 function turnTo(before) {
   pages = before;

@@ -153,11 +153,18 @@ func TestLostQuorumOfManyGroups(t *testing.T) {
 			ctx := visit(t, all[0].page())
 			await(t, ctx, "a page that is well", summary(d.well))
 
+			do(t, ctx, script(`var looksWell = false;
+				new MutationObserver(() => {
+					const table = document.querySelector("#table");
+					looksWell ||= document.querySelector("#summary").textContent.startsWith("4 of 4 groups can't") &&
+						table.innerText.includes("ok") && getComputedStyle(table).opacity === "1";
+				}).observe(document.body, {subtree: true, childList: true})`))
 			all[1].Kill()
 			all[2].Kill()
 			await(t, ctx, "the headline", `document.querySelector("#summary").textContent.startsWith("4 of 4 groups can't write") &&
 				document.title.startsWith("can't write")`)
-			await(t, ctx, "the count of voters", `document.body.innerText.includes("1 of 3 voters") &&`+noTransportError)
+			await(t, ctx, "the count of voters", summary(lostQuorum)+"&&"+noTransportError)
+			await(t, ctx, "a table that never contradicts the headline", says("#rows", "unavailable")+"&& !looksWell")
 			inspect(t, ctx, "lost")
 			do(t, ctx, chromedp.Click(chromedp.CSS("#rows a")))
 			await(t, ctx, "the page of a group", summary("The group can't write: "+lostQuorum))
