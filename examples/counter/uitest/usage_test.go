@@ -49,6 +49,7 @@ func TestUsageOfAHost(t *testing.T) {
 	await(t, ctx, "the filter", texts("#matches", "9 groups"))
 	await(t, ctx, "the size of a snapshot", says("#rows td:nth-child(6)", "KiB"))
 	await(t, ctx, "the stopped member", says("#events", string(name(*groups/3))))
+	await(t, ctx, "its square", says("#legend", "1 not started")+`&& !document.querySelector(".old-lists")`)
 	photograph(t, ctx, "host.png", "light")
 }
 
