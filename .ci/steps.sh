@@ -205,7 +205,7 @@ step_modules() {
 step_browser() {
     command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null || install_in_ci chromium
     command -v nginx >/dev/null || install_in_ci nginx-light
-    JRAFT_LONG=1 in_modules "$browser_module" gotest ./...
+    JRAFT_LONG=1 in_modules "$browser_module" gotest -timeout 30m ./...
 }
 
 step_bench() {
