@@ -32,7 +32,7 @@ type Options struct {
 	// FirstIndex is the log index at which a new group starts, with its initial configuration. The default is 1.
 	FirstIndex raft.Index
 	// Bootstrap says whether this replica may bootstrap the group. The start adds what the stores show.
-	Bootstrap bootstrap.Facts
+	Bootstrap *bootstrap.Facts
 	Origin    uint32
 
 	Witness      bool
