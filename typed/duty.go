@@ -2,7 +2,6 @@ package typed
 
 import (
 	"context"
-	"time"
 
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/worker"
@@ -35,18 +34,8 @@ type task struct {
 // newTask returns a task that runs d until ctx ends. It does nothing before it is woken.
 func (a *actor) newTask(ctx context.Context, d duty, term raft.Term) *task {
 	w := &task{duty: d, member: a.member, term: term}
-	w.Worker = worker.New(ctx, a.member, d.name, a.unlessHeld(w, w.unlessDiverged(d.begin(a, w))))
+	w.Worker = worker.New(ctx, a.member, d.name, a.unlessHeld(w, d.begin(a, w)))
 	return w
-}
-
-// unlessDiverged makes a step fail while the leader's state is known to be wrong. A delivery would send wrong events.
-func (w *task) unlessDiverged(next worker.Step) worker.Step {
-	return func(ctx context.Context) (time.Duration, error) {
-		if err := w.member.checkSound(); err != nil {
-			return 0, err
-		}
-		return next(ctx)
-	}
 }
 
 // apply proposes a command for the background task w, and waits until it is applied. The command is rejected if the

@@ -31,6 +31,7 @@ var recoveryScripted = []mutant{
 // coreTestMutants are defects that need a moment or a size that the simulator does not have. The tests of package core must find
 // them.
 var coreTestMutants = []mutant{
+	{"an unsound leader tries commands", "internal/core/trials.go", [][2]string{{"if c.diverged(c.configuration()) {", "if false {"}}},
 	{"a vote counts the entry of a late survivor's recovery", severalRecoveriesFile, [][2]string{
 		{"v == nil || v.countsEntry {", "v == nil || true {"}}},
 	{"a survivor gives in to the shorter log of an earlier release", severalRecoveriesFile, [][2]string{
@@ -52,11 +53,20 @@ var coreTestMutants = []mutant{
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
+const coreTests = "DivergedLeaderTriesNo|LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
 
-// nodeTestMutants are defects of the core that depend on a member's files, transport or options. The tests of package node must
+// nodeTestMutants are defects that depend on a member's files, transport, options or callers. The tests of package node must
 // find them.
 var nodeTestMutants = []mutant{
+	{"an unsound member goes on after a batch with an error of its disk", "internal/member/apply/applier.go", [][2]string{
+		{"case !a.acceptResults(commands):", "case false:"}}},
+	{"an unsound member stores an error of its disk for a retry", "internal/member/apply/series.go", [][2]string{
+		{"if !a.acceptResult(e.Index, value) {", "if false {"}}},
+	{"an unsound member answers a read that was waiting", "internal/engine/calls/read.go", [][2]string{{"err = r.checkState(&o)", ""}}},
+	{"an unsound member answers a command that was under way", "internal/engine/calls/waiter.go", [][2]string{
+		{"wrong != nil && err == nil {", "wrong != nil && false {"}}},
+	{"an unsound leader keeps its work", "internal/engine/replica/effects.go", [][2]string{
+		{"t.Term != 0 && wrong != nil {", "false && wrong != nil {"}}},
 	{"a compacted log accepts another group's snapshots", "internal/core/snapshot_identity.go", [][2]string{
 		{"if len(snapshots) == 0 ||", "if true ||"}}},
 	{"an outdated record refuses a member's own snapshots", "internal/core/snapshot_identity.go", [][2]string{
@@ -70,4 +80,4 @@ var nodeTestMutants = []mutant{
 }
 
 // nodeTests are the tests that find nodeTestMutants.
-const nodeTests = "OfAnotherGroup$|ConfigurationMustFit|PingsFollowALoweredTimeout"
+const nodeTests = "ErrorOfOneDisk|CallThatWaitsFails|DivergedLeaderDoesNoWork|OfAnotherGroup$|ConfigurationMustFit|PingsFollowALoweredTimeout"

@@ -9,6 +9,10 @@ import (
 
 // typedMutants are defects of alarms, listings, feeds, comparisons and rollbacks, which package typed must find.
 var typedMutants = []mutant{
+	{"an unsound leader delivers events", "typed/feed_poll.go", [][2]string{
+		{"if err := a.member.checkSound(); err != nil {", "if err := error(nil); err != nil {"}}},
+	{"an unsound member continues a watch", "typed/query.go", [][2]string{{"err = handle.Open(r.node).CheckSound()", ""}}},
+	{"an unsound trial answers with an error of its disk", "typed/trial.go", [][2]string{{"t.fatal = err", ""}}},
 	{"an alarm rings early", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
 	{"an alarm that keeps up is not paced", "typed/alarm.go", [][2]string{
@@ -95,6 +99,10 @@ var failing = map[string]string{
 	"a failed command is undone only on trial":    "TestFailedCommandsLeaveNoTrace",
 	"a member replays a dropped command":          "TestMemberWithoutItsSnapshotReplaysNoDroppedCommand",
 	"a state is deleted before the replay":        "TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed",
+
+	"an unsound leader delivers events":                  "TestDivergedLeaderDeliversNoEvent",
+	"an unsound member continues a watch":                "TestDivergedMemberEndsItsWatchesAndFeeds",
+	"an unsound trial answers with an error of its disk": "TestErrorOfOneDiskIsNoAnswerOfACommand",
 
 	"a delivery splits a command of an accepted size early":       "TestCallsThatHangSplitNoCommandOfAnAcceptedSize",
 	"a delivery splits early although its first event has failed": "TestAFirstEventThatFailsAloneDelaysTheNextSplit",
