@@ -179,6 +179,25 @@ func TestNoReadSeesABackupOnTrial(t *testing.T) {
 	})
 }
 
+func TestDirectReaderHasAnElectionTimeoutBeforeATrial(t *testing.T) {
+	slow.Test(t)
+	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
+		n := g.follower()
+		g.onBackup(func(raft.PeerID) error {
+			time.Sleep(2 * time.Second)
+			return errOtherVersion
+		})
+		_, err := n.Read(within(t, time.Minute))
+		require.NoError(t, err)
+
+		wait := restoring(t.Context(), n, g.file)
+		time.Sleep(900 * time.Millisecond)
+
+		require.Len(t, g.machine[n.Status().ID].all(), 5)
+		refused(t, wait(), errOtherVersion, raft.NotAppended)
+	})
+}
+
 func TestMemberThatEndsInATrialGetsItsStateBack(t *testing.T) {
 	slow.Test(t)
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {

@@ -72,6 +72,8 @@ type Options struct {
 	Recover func(goroutine string)
 	// ReadGrace is the minimum time that the test restore of a backup waits for reads in progress to finish.
 	ReadGrace time.Duration
+	// ReadPoll is how often the test restore checks after ReadGrace whether those reads have finished.
+	ReadPoll time.Duration
 	// VerifyEvery is how often the newest snapshot is verified. Default: a day.
 	VerifyEvery time.Duration
 }

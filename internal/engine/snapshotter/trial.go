@@ -175,16 +175,20 @@ func (s *Snapshotter) runTrial(
 }
 
 // readerPatience is how long a test restore of a backup initially waits for running reads to finish, as a multiple of
-// Options.ReadGrace.
+// Options.ReadPoll.
 const readerPatience = 10
 
 // awaitReaders waits for running reads to finish before a backup is tested, and returns false on a timeout. The timeout
 // prevents a deadlock: the test blocks commands and new reads, which a running read may be waiting for. It doubles with
 // each attempt.
+//
+// Only a Query is counted as running. The first wait is for the callers of Read, who then use the state directly.
 func (s *Snapshotter) awaitReaders(c *candidate) bool {
-	for range readerPatience << min(c.retries, 16) {
+	left := (readerPatience * s.o.ReadPoll) << min(c.retries, 16)
+	for wait := s.o.ReadGrace; left > 0; wait = s.o.ReadPoll {
+		left -= wait
 		select {
-		case <-time.After(s.o.ReadGrace):
+		case <-time.After(wait):
 		case <-c.ctx.Done():
 			return false
 		case <-s.life.Done():
