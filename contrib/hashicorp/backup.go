@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	upstream "github.com/jraft-go/jraft/contrib/hashicorp/upstream"
 
+	"github.com/jraft-go/jraft/internal/vfs"
 	jraft "github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -153,24 +153,25 @@ func (s withoutRestores) GetLog(index uint64, l *Log) error {
 	return err
 }
 
-// scratch is a jraft snapshot store in a temporary directory. Backups are copied through it, to convert them to the
-// format that raftctl and node.Import read.
+// scratch is a jraft snapshot store in temporary files, which end with the process. Backups are copied through it, to convert
+// them to the format that raftctl and node.Import read.
 type scratch struct {
 	*snapshot.Files
-	path string
+	files *vfs.TempFS
 }
 
 func (s *snapshotStore) newScratch() (dir scratch, err error) {
-	if dir.path, err = os.MkdirTemp("", "jraft-backup-"); err != nil {
-		return dir, err
-	}
-	if dir.Files, err = snapshot.OpenDir(dir.path, s.owner); err != nil {
-		err = errors.Join(err, os.RemoveAll(dir.path))
+	dir.files = vfs.NewTempFS()
+	if dir.Files, err = snapshot.Open(dir.files, "TMPDIR", s.owner); err != nil {
+		dir.files.Close()
 	}
 	return dir, err
 }
 
-func (s scratch) remove() { _, _ = s.Close(), os.RemoveAll(s.path) }
+func (s scratch) remove() {
+	_ = s.Close() // the content is no longer needed
+	s.files.Close()
+}
 
 func (s *snapshotStore) copyToScratch(
 	meta jraft.SnapshotMeta, content io.Reader,

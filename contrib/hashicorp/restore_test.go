@@ -2,9 +2,11 @@ package raft
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // interlude is an empty reader that does something when it is read.
@@ -297,6 +301,38 @@ func TestFollowerWaitsForItsQuotaAndItsTemporaryDirectory(t *testing.T) {
 		require.NoError(g, os.Mkdir(temporary, 0o700))
 		g.allHave("old", "new")
 	})
+}
+
+// stalledRestorer never returns from Restore.
+type stalledRestorer struct{ *list }
+
+func (stalledRestorer) Restore(io.ReadCloser) error {
+	fmt.Println("restoring")
+	_, err := io.Copy(io.Discard, os.Stdin) // unlike a sleep, this takes real time
+	return err
+}
+
+func TestKillDuringARestoreLeavesNoCopy(t *testing.T) {
+	const variable = "JRAFT_TEST_RESTORE"
+	if os.Getenv(variable) != "" {
+		run(t, ours, func(g *testGroup) {
+			g.prepare = func(m *testMember) { m.fsm = stalledRestorer{&list{}} }
+			g.must(restoreSlowly(g.found(1), 7, 0))
+		})
+		return
+	}
+	temporary := t.TempDir()
+	cmd := launch.Rerun(t, variable+"=1", "TMPDIR="+temporary, "TMP="+temporary)
+	_, err := cmd.StdinPipe()
+	require.NoError(t, err)
+	child := launch.Start(t, "child", cmd)
+	child.AwaitLog("restoring")
+
+	child.Kill()
+
+	left, err := filepath.Glob(filepath.Join(temporary, "jraft-*"))
+	require.NoError(t, err)
+	require.Empty(t, left)
 }
 
 // The leader must neither crash, nor send a backup that its state machine has not tried.
