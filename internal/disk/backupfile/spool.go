@@ -7,24 +7,24 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/jraft-go/jraft/internal/vfs"
 )
 
 // spool stores files from an archive in a temporary tar file, so that they can be read later. It grows only as data
 // actually arrives. The zero value is an empty spool.
 type spool struct {
 	f *os.File
-	// named is true if the file could not be unlinked while open, as on Windows. It is then removed after closing.
-	named bool
-	w     *tar.Writer
-	r     *tar.Reader
+	w *tar.Writer
+	r *tar.Reader
 }
 
 func (s *spool) add(f *file) (err error) {
 	if s.f == nil {
-		if s.f, err = os.CreateTemp("", "jraft-backup-"); err != nil {
+		if s.f, err = vfs.TempFile(); err != nil {
 			return noRoom(err)
 		}
-		s.named, s.w = os.Remove(s.f.Name()) != nil, tar.NewWriter(s.f)
+		s.w = tar.NewWriter(s.f)
 	}
 	if err = s.w.WriteHeader(&tar.Header{Name: f.name, Size: f.size}); err == nil {
 		_, err = io.Copy(s.w, f)
@@ -62,9 +62,6 @@ func (s *spool) next() (*file, error) {
 func (s *spool) close() {
 	if s.f != nil {
 		_ = s.f.Close() // the content is no longer needed
-	}
-	if s.named {
-		_ = os.Remove(s.f.Name())
 	}
 }
 

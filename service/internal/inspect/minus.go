@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/vfs"
 )
 
 // This file implements --minus, which prints the records that the inspected state has and another state lacks. Only one
@@ -31,13 +31,9 @@ func (r *request) checkMinus() error {
 
 // runMinus is [request.run] for a command line with --minus.
 func (r *request) runMinus() error {
-	f, err := os.CreateTemp("", ".inspect-")
+	f, err := vfs.TempFile()
 	if err != nil {
 		return fmt.Errorf("%w; --minus needs a temporary file, in the directory that TMPDIR names (TMP on Windows)", err)
-	}
-	// Where an open file can be removed, not even a killed process leaves the keys behind.
-	if os.Remove(f.Name()) != nil {
-		defer os.Remove(f.Name())
 	}
 	defer f.Close()
 	other := newDigests(f)

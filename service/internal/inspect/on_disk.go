@@ -23,7 +23,7 @@ import (
 // openState moves the replay's empty state machine to a temporary store. If copyOf is set, the state machine continues
 // with the state in that directory.
 func (p *replay) openState(copyOf string) (err error) {
-	dir, remove, err := p.tempDir("")
+	dir, remove, err := p.tempDir(os.TempDir())
 	if err != nil {
 		return fmt.Errorf("%w%s", err, tempDirHint)
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -17,18 +16,13 @@ func (r *request) stage(cluster string, group raft.GroupID, original io.ReaderAt
 	if original != nil || r.State == nil {
 		return stageWithoutFile(cluster, group, original)
 	}
-	dir, remove, err := r.tempDir("")
+	f, err := vfs.TempFile()
 	if err != nil {
 		return nil, fmt.Errorf("%w%s", err, tempDirHint)
-	}
-	f, err := os.Create(filepath.Join(dir, "backup"))
-	if err != nil {
-		return nil, err
 	}
 	s := stagedInFile{file: f, discard: r.cleanups.add(func() {
 		// The content is no longer needed.
 		_ = f.Close()
-		remove()
 	})}
 	s.Staged, err = stageWithoutFile(cluster, group, f)
 	return s, err

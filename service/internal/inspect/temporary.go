@@ -2,9 +2,10 @@ package inspect
 
 import (
 	"context"
-	"os"
 	"slices"
 	"sync"
+
+	"github.com/jraft-go/jraft/internal/vfs"
 )
 
 const tempDirHint = "; a state on disk needs room for temporary files, " +
@@ -34,10 +35,10 @@ func (c *cleanups) run() {
 	}
 }
 
-// tempDir creates a directory in parent, or with "" in os.TempDir. It is removed at the end of the request. After an
+// tempDir creates a directory in parent. It is removed at the end of the request. After an
 // interrupt it is removed at once, because the request may be blocked, and a second interrupt kills the process.
 func (r *request) tempDir(parent string) (dir string, remove func(), err error) {
-	dir, err = os.MkdirTemp(parent, ".inspect-")
+	d, err := vfs.NewTempDir(parent)
 	if err != nil {
 		return "", nil, err
 	}
@@ -45,14 +46,14 @@ func (r *request) tempDir(parent string) (dir string, remove func(), err error) 
 		// The replay's last checkpoint runs in the background, and creates files until its directory is gone. The end of
 		// the request reports a lasting error.
 		for range removalAttempts {
-			if os.RemoveAll(dir) == nil {
+			if d.Remove() == nil {
 				return
 			}
 		}
 	})
-	return dir, r.cleanups.add(func() {
+	return d.Path, r.cleanups.add(func() {
 		stop()
-		if err := os.RemoveAll(dir); err != nil {
+		if err := d.Remove(); err != nil {
 			r.note("warning: temporary files are left: %v", err)
 		}
 	}), nil

@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
 )
@@ -222,11 +223,10 @@ func throughFile(w io.Writer, write func(backupfile.File) error) error {
 	if f, isFile := w.(backupfile.File); isFile {
 		return write(f)
 	}
-	f, err := os.CreateTemp("", "raftctl-*.part")
+	f, err := vfs.TempFile()
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
 	defer f.Close()
 	if err = write(f); err == nil {
 		_, err = io.Copy(w, io.NewSectionReader(f, 0, 1<<62))

@@ -36,11 +36,15 @@ const IncompleteSuffix = ".incomplete"
 
 // replaceFile is like NewFile, but replaces an older file.
 func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
+	dir, err := vfs.NewTempDir(filepath.Dir(name))
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(f.Name()) // fails harmlessly after the rename
+	defer dir.Remove()
+	f, err := os.OpenFile(filepath.Join(dir.Path, filepath.Base(name)+".part"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return 0, err
+	}
 	err = write(f)
 	var gaps error
 	if i, ok := errors.AsType[Incomplete](err); ok {
