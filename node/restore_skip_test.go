@@ -92,7 +92,7 @@ func TestRestoreSaysWhyTheLogDoesNotSkip(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		g.setLinks(lan)
 
-		err := g.nodes["n1"].Restore(within(t, 20*time.Millisecond), bytes.NewReader(backup))
+		err := g.nodes["n1"].Restore(within(t, electionTimeout+10*time.Millisecond), bytes.NewReader(backup))
 
 		require.ErrorContains(t, err, "witness needs exactly two full voters")
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))

@@ -191,7 +191,7 @@ func TestDirectReaderHasAnElectionTimeoutBeforeATrial(t *testing.T) {
 		require.NoError(t, err)
 
 		wait := restoring(t.Context(), n, g.file)
-		time.Sleep(900 * time.Millisecond)
+		time.Sleep(electionTimeout - time.Millisecond)
 
 		require.Len(t, g.machine[n.Status().ID].all(), 5)
 		refused(t, wait(), errOtherVersion, raft.NotAppended)
