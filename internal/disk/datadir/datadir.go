@@ -206,7 +206,7 @@ func (d Dir) export(s snapshot.Store, where string, w io.Writer) (meta raft.Snap
 		}
 		damage := s.Verify(newest.Last) // verify before anything is written to w
 		if damage == nil {
-			return newest, s.Export(w, newest.Last)
+			return newest, BackupFromStore(s, d.Member, w, func(w io.Writer) error { return s.Export(w, newest.Last) })
 		}
 		err = errors.Join(err, damage)
 	}

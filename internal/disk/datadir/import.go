@@ -109,6 +109,9 @@ func (d Dir) importInto(
 		}
 		defer func() { err = errors.Join(err, s.Snapshots.Close()) }()
 	}
+	if r, err = BackupForStore(s.Snapshots, d.Member, r); err != nil {
+		return meta, err
+	}
 	imported := message.Imported
 	r, held, err := peekHeld(r)
 	if err != nil {

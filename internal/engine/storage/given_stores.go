@@ -48,14 +48,12 @@ func (s *Stores) CheckGiven() {
 	s.tracking = &tracking{StoreTracker: s.DataDir().TrackStores(datadir.Stores{Log: s.Log, Snapshots: s.Snapshots})}
 	s.tracking.log = s.tracking.LogPlace()
 	s.tracking.BeforeOpening()
-	if s.Snapshots != nil {
+	if datadir.IsMisnamed(s.Snapshots, s.DataDir().Member) {
 		d := location.Of(s.Snapshots)
-		if d.Place.Kind != location.Custom && (d.Cluster != s.opts.Cluster || d.Group != s.env.Group) {
-			s.env.Logger.Warn("raft: Options.Snapshots was opened for another cluster or group, so it accepts their backups, and "+
-				"members with other stores can't install its snapshots. Give snapshot.Options this member's Cluster and Group. "+
-				"That needs an empty store: take a backup, and make a new group from it with snapshot.RenameExport and Import",
-				"cluster", s.opts.Cluster, "store_cluster", d.Cluster, "store_group", d.Group)
-		}
+		s.env.Logger.Warn("raft: Options.Snapshots was opened for another cluster or group, so members with other stores can't "+
+			"install its snapshots. Give snapshot.Options this member's Cluster and Group. That needs an empty store: take a "+
+			"backup, and make a new group from it with Import",
+			"cluster", s.opts.Cluster, "store_cluster", d.Cluster, "store_group", d.Group)
 	}
 	wanted := retention.Settings{
 		IsRecoverable: s.opts.Typed != nil && !s.opts.Witness, ArchivesByDefault: s.opts.ArchivesByDefault,
