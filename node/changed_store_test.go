@@ -553,29 +553,6 @@ func TestSnapshotStoreOfAnotherClusterIsReported(t *testing.T) {
 	})
 }
 
-func TestRecoverNeedsNoSnapshotsWhileTheLogIsWhole(t *testing.T) {
-	slow.Test(t)
-	own := program{log: defaultLog, hasOwnSnapshots: true}
-	withYoungGroup(t, own, func(t *testing.T, d *deployment) {
-		d.startAll(own)
-		d.stop("n2")
-		d.write()
-		d.snapshotAll()
-		require.NoError(t, d.start("n2", own))
-		d.write()
-		d.stopAll()
-		_, err := node.Recover(d.dir("n2"), []raft.Peer{peerNamed("n2")})
-		require.ErrorContains(t, err, "keeps its snapshots in "+d.dir("n2")+"-snapshots", "n2 has installed a snapshot")
-
-		_, err = node.Recover(d.dir("n1"), []raft.Peer{peerNamed("n1")})
-
-		require.NoError(t, err)
-		require.NoDirExists(t, d.dir("n1")+"/snapshot")
-		require.NoError(t, d.start("n1", own))
-		d.write()
-	})
-}
-
 func TestRecoverWithAnotherLog(t *testing.T) {
 	slow.Test(t)
 	for _, kind := range []logKind{boltLog, outsideLog, wrappedLog} {

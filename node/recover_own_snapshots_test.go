@@ -37,57 +37,27 @@ func withCompactedLog(t *testing.T, test func(*testing.T, *deployment)) {
 	})
 }
 
-// Recover can't check the store in Options.Snapshots, so the next start must.
-func TestRecoveredMemberStartsOnlyWithItsOwnSnapshots(t *testing.T) {
-	slow.Test(t)
-	withCompactedLog(t, func(t *testing.T, d *deployment) {
-		d.stopAll()
-		other, snapshots := compactedGroup(t, ownSnapshots, 10), d.dir("n2")+"-snapshots"
-		require.NoError(t, os.Rename(snapshots, snapshots+".own"))
-
-		_, err := node.Recover(d.dir("n2"), []raft.Peer{peerNamed("n2")})
-
-		require.NoError(t, err)
-		require.Error(t, d.start("n2", ownSnapshots))
-		d.remove(snapshots)
-		require.NoError(t, os.Rename(other.dir("n2")+"-snapshots", snapshots))
-		require.ErrorIs(t, d.start("n2", ownSnapshots), raft.ErrWrongCluster)
-		d.remove(snapshots)
-		require.NoError(t, os.Rename(snapshots+".own", snapshots))
-		require.NoError(t, d.start("n2", ownSnapshots))
-		require.True(t, d.serves(time.Minute))
-	})
-}
-
-// The member has crashed after it published the leader's snapshot, and before it reset its log.
+// The member has crashed after it published the leader's snapshot, and before it reset its log. Its next start discards the log.
 func TestRecoverAfterAnInterruptedInstall(t *testing.T) {
 	slow.Test(t)
-	for _, name := range []string{"with ResetPeers", "alone"} {
-		t.Run(name, func(t *testing.T) {
-			if name == "alone" {
-				t.Skip("known fault: Recover can't see the newer snapshot, so the start discards the log with the new configuration")
-			}
-			withCompactedLog(t, func(t *testing.T, d *deployment) {
-				voters, record := []raft.Peer{peerNamed("n2")}, d.dir("n2")+"/raft-stores"
-				d.leaveBehind()
-				d.copyLog("n2", defaultLog, outsideLog)
-				atCrash, err := os.ReadFile(record)
-				require.NoError(t, err)
-				require.NoError(t, d.start("n2", ownSnapshots))
-				require.True(t, d.serves(time.Minute))
-				d.stopAll()
-				d.copyLog("n2", outsideLog, defaultLog)
-				require.NoError(t, os.WriteFile(record, atCrash, 0o600))
+	withCompactedLog(t, func(t *testing.T, d *deployment) {
+		voters, record := []raft.Peer{peerNamed("n2")}, d.dir("n2")+"/raft-stores"
+		d.leaveBehind()
+		d.copyLog("n2", defaultLog, outsideLog)
+		atCrash, err := os.ReadFile(record)
+		require.NoError(t, err)
+		require.NoError(t, d.start("n2", ownSnapshots))
+		require.True(t, d.serves(time.Minute))
+		d.stopAll()
+		d.copyLog("n2", outsideLog, defaultLog)
+		require.NoError(t, os.WriteFile(record, atCrash, 0o600))
 
-				_, err = node.Recover(d.dir("n2"), voters)
+		_, err = node.Recover(d.dir("n2"), voters)
 
-				require.NoError(t, err)
-				require.NoError(t, d.start("n2", ownSnapshots))
-				if name == "with ResetPeers" {
-					require.NoError(t, d.members["n2"].ResetPeers(within(t, time.Minute), voters))
-				}
-				require.True(t, d.serves(time.Minute))
-			})
-		})
-	}
+		require.ErrorContains(t, err, "keeps its snapshots in "+d.dir("n2")+"-snapshots")
+		require.ErrorContains(t, err, "Node.ResetPeers")
+		require.NoError(t, d.start("n2", ownSnapshots))
+		require.NoError(t, d.members["n2"].ResetPeers(within(t, time.Minute), voters))
+		require.True(t, d.serves(time.Minute))
+	})
 }

@@ -114,10 +114,7 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // committed, a survivor that starts later never wins, even with a longer log.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
-// "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1,
-// or has a configuration. Recover does not check that store, so start the member before you rely on the result. If the member
-// has crashed just as it finished installing a snapshot, that start undoes the recovery, and keeps the snapshot's data. The
-// member then still has the old voters: call [Node.ResetPeers] on it before you start any other recovered survivor.
+// "raftctl dir recover", which also opens a bbolt log, and stores outside dir.
 //
 // Recover first copies the log to a directory recover-<time> in dir, and describes what it did in
 // the file audit.log there. It returns the new configuration. With [DryRun] it changes nothing;

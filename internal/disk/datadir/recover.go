@@ -54,29 +54,20 @@ func (d Dir) Recover(witness *Dir, voters []raft.Peer, dryRun bool) (next raft.C
 // openForRecovery opens the log of a stopped member of one group. It also returns d with that member and its places.
 func (d Dir) openForRecovery(readOnly bool) (_ Dir, store logmanager.Store, err error) {
 	d.Member, d.Logger, d.ReadOnly = transport.Member{}, slog.New(slog.DiscardHandler), readOnly
-	unlocated := d.locate()
-	if unlocated != nil && len(unlocated.Logs) > 0 {
+	// The log alone is not enough. If an install has ended before it reset the log, the next start discards that log, and a
+	// recovery in it.
+	if unlocated := d.locate(); unlocated != nil {
 		return d, nil, unlocated
 	}
-	d.hasSnapshotsElsewhere = unlocated != nil
 	if d.Member.Cluster, d.Member.ID, err = d.ownLogOwner(); err != nil {
 		return d, nil, err
 	}
-	if !d.hasSnapshotsElsewhere {
-		d.Covered = d.covered
-	}
+	d.Covered = d.covered
 	if store, err = d.openStoredLog(); err != nil {
 		return d, nil, err
 	}
 	if d.Member.Group, err = d.onlyGroup(store); err != nil {
 		return d, nil, errors.Join(err, store.Close())
-	}
-	// A recovery needs a snapshot only for its configuration, and any configuration in the log is at least as new. The exception
-	// is an install that ended before it reset the log. The next start then discards the log, and the recovery with it.
-	if d.hasSnapshotsElsewhere {
-		if stored, err := store.Load(d.Member.Group); err != nil || (stored.Base.Index > 0 && len(stored.Configurations) == 0) {
-			return d, nil, errors.Join(unlocated, err, store.Close())
-		}
 	}
 	return d, store, nil
 }
@@ -187,9 +178,6 @@ func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 	stored, err := store.Load(d.Member.Group)
 	if err != nil {
 		return nil, err
-	}
-	if d.hasSnapshotsElsewhere {
-		return logmanager.NewTail(stored, raft.SnapshotMeta{Last: stored.Base}, 0)
 	}
 	snapshots, err := d.OpenSnapshots()
 	if err != nil {
