@@ -86,6 +86,7 @@ func TestHostSyncsSnapshotFoldersBeforeItStartsGroups(t *testing.T) {
 		for _, g := range groups {
 			snapshot(g)
 		}
+		time.Sleep(5 * time.Second) // the Host records the life IDs of its new groups
 		b.halt()
 		require.Greater(t, syncsOf(b.open), len(groups))
 		for _, g := range groups {

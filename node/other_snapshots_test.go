@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -134,35 +135,110 @@ func TestRecoverRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
 	})
 }
 
+// runOnHost starts a group on a Host, and takes a snapshot after each command. It returns the group's commands.
+func runOnHost(t *testing.T, dir string, commands int) (int, error) {
+	link := transport.NewNetwork(1).Transport(peer(1).Addr)
+	defer link.Close()
+	h, err := node.NewHost(node.HostOptions{ID: "n1", Dir: dir, Transport: link, Logger: logtest.Logger(t)})
+	require.NoError(t, err)
+	defer h.Stop(t.Context())
+	state := &journal{}
+	n, err := h.Start(node.Options{
+		Group: "g", Peers: []raft.Peer{peer(1)}, Bootstrap: node.BootstrapIfEmpty, StateMachine: state,
+		Snapshot: node.SnapshotPolicy{TrailingEntries: -1, Keep: 1},
+	})
+	if err != nil {
+		return 0, err
+	}
+	for range commands {
+		_, err = n.Apply(t.Context(), make([]byte, 1<<20)) // the log is compacted by whole segments
+		require.NoError(t, err)
+		_, err = n.Snapshot(t.Context())
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+	}
+	_, err = n.Read(t.Context())
+	return len(state.all()), err
+}
+
+// compactedHost returns a stopped Host whose log no longer has a configuration.
+func compactedHost(t *testing.T, commands int) *deployment {
+	d := newDeployment(t)
+	_, err := runOnHost(t, d.dir("n1"), commands)
+	require.NoError(t, err)
+	return d
+}
+
 func TestHostRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
-	t.Skip("known fault: a Host has no record of a group's life ID, which a compacted log no longer proves")
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
-		// run starts a group on a Host, and takes a snapshot after each command.
-		run := func(dir string, commands int) error {
-			link := transport.NewNetwork(1).Transport(peer(1).Addr)
-			defer link.Close()
-			h, err := node.NewHost(node.HostOptions{ID: "n1", Dir: dir, Transport: link, Logger: logtest.Logger(t)})
-			require.NoError(t, err)
-			defer h.Stop(t.Context())
-			n, err := h.Start(node.Options{
-				Group: "g", Peers: []raft.Peer{peer(1)}, Bootstrap: node.BootstrapIfEmpty, StateMachine: &journal{},
-				Snapshot: node.SnapshotPolicy{TrailingEntries: -1, Keep: 1},
-			})
-			for range commands {
-				require.NoError(t, err)
-				_, err = n.Apply(t.Context(), make([]byte, 1<<20)) // the log is compacted by whole segments
-				require.NoError(t, err)
-				_, err = n.Snapshot(t.Context())
-				time.Sleep(time.Second)
-			}
-			return err
-		}
-		own, other := newDeployment(t), newDeployment(t)
-		require.NoError(t, run(own.dir("n1"), 6))
-		require.NoError(t, run(other.dir("n1"), 8))
+		own, other := compactedHost(t, 6), compactedHost(t, 8)
 
 		exchange(t, own, other, "groups")
 
-		require.ErrorIs(t, run(own.dir("n1"), 0), raft.ErrWrongCluster)
+		for _, d := range []*deployment{own, other} { // the snapshot is beyond one log, and within the other
+			_, err := runOnHost(t, d.dir("n1"), 0)
+			require.ErrorIs(t, err, raft.ErrWrongCluster)
+			_, err = datadir.RecoverHost(d.dir("n1"), map[raft.GroupID][]raft.Peer{"g": {peer(1)}}, false)
+			require.ErrorIs(t, err, raft.ErrWrongCluster)
+		}
+		exchange(t, own, other, "groups")
+		commands, err := runOnHost(t, own.dir("n1"), 0)
+		require.NoError(t, err)
+		require.Equal(t, 6, commands)
+	})
+}
+
+// That happens if a release that keeps no such hints has replaced the group.
+func TestHostStartsBesideTheHintOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		own, other := compactedHost(t, 2), compactedHost(t, 2)
+
+		exchange(t, own, other, "commit-index")
+
+		commands, err := runOnHost(t, own.dir("n1"), 0)
+		require.NoError(t, err)
+		require.Equal(t, 2, commands)
+	})
+}
+
+// Both groups have the same terms and indexes, so the other group's snapshot seems to continue the learner's log.
+func TestLearnerRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		run := func(d *deployment, commands int) error {
+			var members []*node.Node
+			for _, id := range []raft.PeerID{"n2", "n1"} {
+				o, closers := d.options(id, program{log: boltLog})
+				o.Peers, o.Learners = []raft.Peer{peerNamed("n2")}, []raft.Peer{peerNamed("n1")}
+				o.Transport = d.net.Transport(peerNamed(id).Addr)
+				defer d.closeAll(append(closers, o.Transport))
+				n, err := node.Start(o)
+				if err != nil {
+					return err
+				}
+				defer n.Stop(t.Context())
+				members = append(members, n)
+			}
+			for range commands {
+				_, err := members[0].Apply(t.Context(), []byte("x"))
+				require.NoError(t, err)
+				time.Sleep(2 * time.Second)
+				_, err = members[1].Snapshot(t.Context())
+				require.NoError(t, err)
+				time.Sleep(time.Second)
+			}
+			return nil
+		}
+		own, other := newDeployment(t), newDeployment(t)
+		require.NoError(t, run(own, 3))
+		require.NoError(t, run(other, 3))
+
+		exchange(t, own, other, "snapshot")
+
+		require.ErrorIs(t, run(own, 0), raft.ErrWrongCluster)
+		exchange(t, own, other, "snapshot")
+		require.NoError(t, run(own, 1))
 	})
 }

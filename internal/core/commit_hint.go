@@ -41,6 +41,17 @@ func (c *Core) CommitHint() (CommitHint, bool) {
 	}, term != 0
 }
 
+// LifeHint returns a hint that names no entry, and only records to which group the log belongs; see [CheckSnapshotFitsHint].
+// It returns false until that is certain.
+func (c *Core) LifeHint() (CommitHint, bool) {
+	_, last := c.Settled()
+	h := CommitHint{Incarnation: c.log.Incarnation(), Life: c.log.ConfigurationAt(last).Life}
+	return h, h.Life != 0 && c.log.IncarnationDurable()
+}
+
+// IsLearner reports whether this member is a learner in its latest configuration.
+func (c *Core) IsLearner() bool { return c.configuration().IsLearner(c.o.ID) }
+
 // RecallCommit raises the commit index as far as a stored hint proves, and returns the new index. It returns 0 if the
 // hint adds nothing. It must be called before any input.
 func (c *Core) RecallCommit(h CommitHint) raft.Index {

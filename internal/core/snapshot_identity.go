@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/internal/core/raftlog"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -19,6 +20,24 @@ func CheckSnapshotIsOwn(snapshot raft.SnapshotMeta, all []raft.SnapshotMeta, log
 	if !livesDiffer(committedLife(log, all), snapshot.Configuration.Life) {
 		return nil
 	}
+	return snapshotOfOtherGroup(snapshot)
+}
+
+// CheckSnapshotFitsHint returns an error if a snapshot is from another group than the one that a hint has recorded for the
+// same log. It covers a compacted log, which no longer proves its own life ID.
+//
+// The life ID in a hint is committed, so it never changes in that log. The hint of any other log is ignored.
+func CheckSnapshotFitsHint(snapshot raft.SnapshotMeta, h CommitHint, log *logmanager.Stored) error {
+	// These two incarnations are the same in many logs.
+	isUnique := h.Incarnation != message.ForeignIncarnation && h.Incarnation != message.GivenUpIncarnation
+	isOfLog := isUnique && message.SameDataDir(log.HardState.Incarnation, h.Incarnation)
+	if isOfLog && livesDiffer(h.Life, snapshot.Configuration.Life) {
+		return snapshotOfOtherGroup(snapshot)
+	}
+	return nil
+}
+
+func snapshotOfOtherGroup(snapshot raft.SnapshotMeta) error {
 	cause := fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was changed",
 		raft.ErrWrongCluster, snapshot.Last)
 	return advice.Add(cause, "Mount this member's own snapshots, or move the other group's away. To give this group another group's "+

@@ -67,6 +67,12 @@ func Recover(
 // CommitHint returns [core.Core.CommitHint], which a host may store for the member's next start.
 func (m *Member[C]) CommitHint() (core.CommitHint, bool) { return m.core.CommitHint() }
 
+// LifeHint returns [core.Core.LifeHint], which a host may store instead of the commit hint.
+func (m *Member[C]) LifeHint() (core.CommitHint, bool) { return m.core.LifeHint() }
+
+// IsLearner returns [core.Core.IsLearner].
+func (m *Member[C]) IsLearner() bool { return m.core.IsLearner() }
+
 // RecallCommit calls [core.Core.RecallCommit]. A host may call it only before the member's first turn.
 func (m *Member[C]) RecallCommit(h core.CommitHint) raft.Index { return m.core.RecallCommit(h) }
 

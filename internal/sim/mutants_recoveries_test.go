@@ -71,6 +71,10 @@ var nodeTestMutants = []mutant{
 		{"if len(snapshots) == 0 ||", "if true ||"}}},
 	{"an outdated record refuses a member's own snapshots", "internal/core/snapshot_identity.go", [][2]string{
 		{"return !newest.Counts(id, log.HardState.Incarnation)", "return true"}}},
+	{"a Host accepts another group's snapshots", "internal/core/snapshot_identity.go", [][2]string{
+		{"if isOfLog && livesDiffer(", "if false && isOfLog && livesDiffer("}}},
+	{"the hint of an earlier log refuses a member's own snapshots", "internal/core/snapshot_identity.go", [][2]string{
+		{"isOfLog := isUnique && message.SameDataDir(log.HardState.Incarnation, h.Incarnation)", "isOfLog := isUnique"}}},
 	{"a young log accepts another group's snapshots", "internal/core/snapshot_identity.go", [][2]string{
 		{"if !livesDiffer(committedLife(", "if true || !livesDiffer(committedLife("}}},
 	{"a configuration that fits into no message is appended", "internal/core/paper_membership.go", [][2]string{

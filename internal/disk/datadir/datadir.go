@@ -56,8 +56,8 @@ type Dir struct {
 	// a separate program may set it: closing a file drops the POSIX locks that the process has on it, such as SQLite's.
 	Bolt boltopen.Opener
 
-	// hasSnapshotsElsewhere makes a forced recovery use the log alone. Any snapshots in the directory are then outdated.
-	hasSnapshotsElsewhere bool
+	// hostHints has the commit hints of a stopped Host, which are read once for all its groups.
+	hostHints CommitHints
 }
 
 // StatePath returns the directory in which a member keeps the Maps of package typed, if it keeps them on disk. It

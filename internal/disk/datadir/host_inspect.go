@@ -79,6 +79,7 @@ func (d *Dir) openShared() (_ *logmanager.Shared, err error) {
 	if d.Member.Cluster, d.Member.ID, err = logmanager.OwnerOf(dir); err != nil {
 		return nil, err
 	}
+	d.hostHints, _ = d.OpenCommitHints() // hints are optional
 	if !d.ReadOnly {
 		return d.OpenHostLog(logmanager.SegmentOptions{})
 	}

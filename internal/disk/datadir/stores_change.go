@@ -173,6 +173,13 @@ func (d Dir) checkSnapshotsAreOwn(snapshots []raft.SnapshotMeta, log *logmanager
 	if err := core.CheckSnapshotIsOwn(snapshots[0], snapshots, log); err != nil {
 		return err
 	}
+	hints := d.hostHints
+	if !d.Hosted {
+		hints, _ = d.OpenCommitHints() // hints are optional
+	}
+	if err := core.CheckSnapshotFitsHint(snapshots[0], hints[d.Member.Group], log); err != nil {
+		return err
+	}
 	record, _ := d.loadStores() // a record that is missing or unreadable is zero
 	if record.Peer != d.Member.ID || record.Log.Group != d.Member.Group || record.IsNew {
 		return nil

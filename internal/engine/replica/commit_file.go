@@ -32,6 +32,8 @@ type commitFile struct {
 	hints datadir.CommitHints
 	// changed is set if a hint has changed since the last attempt to save began.
 	changed bool
+	// hasCommits is set once a member with Options.RememberCommit has stored a hint.
+	hasCommits bool
 	// timer starts the next save. It is nil if the file is up to date, or is being brought up to date.
 	timer  *time.Timer
 	closed bool
@@ -42,8 +44,8 @@ func openCommitFile(dir datadir.Dir, log *slog.Logger, exists func(raft.GroupID)
 	f := &commitFile{dir: dir, log: log, saving: make(chan struct{}, 1), hints: datadir.CommitHints{}}
 	stored, err := dir.OpenCommitHints()
 	if err != nil {
-		log.Warn("raft: the remembered commit index can't be read, so the log is applied only once there is a leader; "+
-			"no data is lost; check the disk", "error", err)
+		log.Warn("raft: the remembered commit index can't be read, so even with RememberCommit the log is applied only once there "+
+			"is a leader; no data is lost; check the disk", "error", err)
 	}
 	for group, hint := range stored {
 		if exists(group) {
@@ -62,8 +64,18 @@ func (f *commitFile) get(group raft.GroupID) core.CommitHint {
 func (f *commitFile) set(group raft.GroupID, hint core.CommitHint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.hints[group], f.changed = hint, true
+	f.hints[group], f.changed, f.hasCommits = hint, true, true
 	f.schedule()
+}
+
+// setLife stores a hint that names no entry, unless the group's hint already has that incarnation and life ID.
+func (f *commitFile) setLife(group raft.GroupID, hint core.CommitHint) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if old := f.hints[group]; old.Incarnation != hint.Incarnation || old.Life != hint.Life {
+		f.hints[group] = hint
+		f.schedule()
+	}
 }
 
 // remove drops a group's hint with the next save. That is not urgent, because the hint fits no later log of the group.
@@ -87,9 +99,16 @@ func (f *commitFile) schedule() {
 func (f *commitFile) flush() { f.save(true) }
 
 // close performs a pending save. The directory is not touched afterwards.
+//
+// Life IDs alone are left to the next run. A stop should not create a file, because a test that does not wait for the stop may
+// already be removing the directory.
 func (f *commitFile) close() {
 	f.mu.Lock()
 	f.closed = true
+	if f.timer != nil && !f.hasCommits {
+		f.timer.Stop()
+		f.timer = nil
+	}
 	f.mu.Unlock()
 	f.save(false)
 }
@@ -103,8 +122,8 @@ func (f *commitFile) save(onlyIfChanged bool) {
 	}
 	err := f.dir.SaveCommitHints(hints)
 	if err != nil && !f.loggedFailure {
-		f.log.Warn("raft: the commit index can't be saved, so a restart without a leader would serve an older state; "+
-			"no data is lost; check the disk", "error", err)
+		f.log.Warn("raft: the commit index can't be saved, so a restart would miss another group's snapshots, or serve an older "+
+			"state without a leader; no data is lost; check the disk", "error", err)
 	}
 	f.loggedFailure = err != nil
 	if err != nil {
