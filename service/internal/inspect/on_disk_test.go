@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -211,6 +213,9 @@ func (s spy) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 }
 
 func TestPipedBackupIsStagedOnDisk(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("finds a file without a name in /proc")
+	}
 	s := startOnDisk(t, shortLog)
 	s.stock("pot")
 	backup := backUp(t, s.n)
@@ -221,7 +226,11 @@ func TestPipedBackupIsStagedOnDisk(t *testing.T) {
 
 	var staged []byte
 	engine := spy{fakeDisk{s.disk}, func(store kv.Store) kv.Store {
-		names, _ := filepath.Glob(filepath.Join(s.tmp, "*", "backup"))
+		names, _ := filepath.Glob("/proc/self/fd/*")
+		names = slices.DeleteFunc(names, func(name string) bool {
+			target, _ := os.Readlink(name)
+			return !strings.HasPrefix(target, s.tmp) || !strings.HasSuffix(target, " (deleted)")
+		})
 		require.Len(t, names, 1)
 		staged, _ = os.ReadFile(names[0])
 		return store
