@@ -161,7 +161,7 @@ func TestStateMachineDoesNotWaitForItsOwnRestore(t *testing.T) {
 		restore, begun := restoreSlowly(a, 7, time.Second), time.Now()
 		g.fails(ErrEnqueueTimeout, a.Apply(make([]byte, maxHeldBytes), time.Millisecond)) // fills the queue
 		g.must(restore)
-		require.Less(g, time.Since(begun), 3*time.Second)
+		require.Less(g, time.Since(begun), 4*time.Second) // the trial first gives readers a second
 		g.must(a.Barrier(0))
 		require.Contains(g, a.state.all(), "restored")
 		require.Len(g, a.GetConfiguration().Configuration().Servers, 2)
@@ -308,7 +308,12 @@ type stalledRestorer struct{ *list }
 
 func (stalledRestorer) Restore(io.ReadCloser) error {
 	fmt.Println("restoring")
-	_, err := io.Copy(io.Discard, os.Stdin) // unlike a sleep, this takes real time
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	_, err = io.Copy(io.Discard, r) // unlike a sleep, this takes real time
 	return err
 }
 
@@ -322,10 +327,7 @@ func TestKillDuringARestoreLeavesNoCopy(t *testing.T) {
 		return
 	}
 	temporary := t.TempDir()
-	cmd := launch.Rerun(t, variable+"=1", "TMPDIR="+temporary, "TMP="+temporary)
-	_, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	child := launch.Start(t, "child", cmd)
+	child := launch.Start(t, "child", launch.Rerun(t, variable+"=1", "TMPDIR="+temporary, "TMP="+temporary))
 	child.AwaitLog("restoring")
 
 	child.Kill()
