@@ -171,7 +171,8 @@ func newCluster(t *testing.T, s silence) *world {
 			link = mute{link}
 		}
 		c, err := cluster.Start(w.ctx, node.HostOptions{ID: id, Dir: w.dirs[id], Transport: link, Logger: w.logger()}, p.App,
-			cluster.Options{Seeds: []string{peer(seeds[0]).Addr, peer(seeds[1]).Addr, peer(seeds[2]).Addr}, Admit: autopilot.AdmitAll})
+			cluster.Options{Seeds: []string{peer(seeds[0]).Addr, peer(seeds[1]).Addr, peer(seeds[2]).Addr}, Admit: autopilot.AdmitAll,
+				Bootstrap: node.BootstrapIfEmpty})
 		require.NoError(w, err)
 		up = append(up, c)
 		return c, w.stopper(c.Stop, link)
