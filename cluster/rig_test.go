@@ -115,12 +115,11 @@ func (r *rig) start(id raft.PeerID) *Cluster {
 	}
 	if h.Transport == nil {
 		h.Transport = r.net.Transport(rigAddr(id))
-	} else {
-		o.Bootstrap = cmp.Or(o.Bootstrap, node.BootstrapIfEmpty) // a wrapper hides that the transport is in memory
 	}
 	if r.holds {
 		h.Transport, o.keepsFormat1 = withholding{h.Transport}, true
 	}
+	o.Bootstrap = cmp.Or(o.Bootstrap, node.BootstrapIfEmpty) // a wrapper may hide that the transport is in memory
 	c, err := Start(r.t.Context(), h, cmp.Or(r.app, tallyApp), o)
 	require.NoError(r.t, err)
 	r.up[id] = c
