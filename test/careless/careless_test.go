@@ -26,7 +26,6 @@ var (
 var unmended = []struct{ cells, reason string }{
 	{`.*/clone-(of-(idle|busy|majority|one)|during-outage)`, "a clone reaches its original"},
 	{`(node|host|host-with-peers)/recycled-address(-of-founder)?`, "an empty member joins another deployment"},
-	{`(pilot|cluster)/logs-of-all-on-loopback`, "founders that have not recorded their first commit found again"},
 }
 
 type cell struct {

@@ -32,6 +32,7 @@ var mistakes = []mistake{
 	{"volumes-of-majority-beside-survivor", volumesBesideSurvivor},
 	{"volumes-of-all", func(w *world) { volumesMissing(w, 3) }},
 	{"logs-of-all-on-loopback", logsMissingOnLoopback},
+	{"logs-of-young-group", logsOfYoungGroup},
 
 	{"clone-of-idle", func(w *world) { cloneBeside(w.production(), voters) }},
 	{"clone-of-busy", cloneOfBusy},
@@ -133,17 +134,28 @@ func volumesBesideSurvivor(w *world) {
 	d.mustServe()
 }
 
-// logsMissingOnLoopback deletes only the logs. A group on one machine may found itself, but these directories show that it
-// existed.
+// logsMissingOnLoopback plays on one machine, where a group may found itself unless its directories show that it has existed.
 func logsMissingOnLoopback(w *world) {
 	w.subnet = "127.0.%d.%d:7000"
-	d := w.production()
+	w.production().restartWithoutLogs()
+}
+
+// logsOfYoungGroup ends the first processes just after the first write, before they have recorded that the founding is over.
+func logsOfYoungGroup(w *world) {
+	d := w.deploy("production")
+	w.must(d.found())
+	d.machines[0].mustSucceed(d.machines[0].write)
+	d.restartWithoutLogs()
+}
+
+// restartWithoutLogs deletes the logs, and leaves the rest of the directories.
+func (d *deployment) restartWithoutLogs() {
 	kill(d.machines...)
-	w.must(filepath.WalkDir(w.root, func(path string, e fs.DirEntry, err error) error {
+	d.must(filepath.WalkDir(d.root, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.Name() != "log" {
 			return err
 		}
-		w.must(os.RemoveAll(path))
+		d.must(os.RemoveAll(path))
 		return fs.SkipDir
 	}))
 	start(restart, d.machines...)

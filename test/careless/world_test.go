@@ -194,6 +194,7 @@ func start(why occasion, machines ...*machine) {
 
 // kill ends the machines' processes without a word to their peers.
 func kill(machines ...*machine) {
+	var ending sync.WaitGroup
 	for _, m := range machines {
 		p := m.process.Swap(nil)
 		if p == nil || p.link == nil {
@@ -202,10 +203,11 @@ func kill(machines ...*machine) {
 		// Nobody learns the errors of a killed process.
 		_ = p.link.Close()
 		if p.refusal == nil {
-			_ = m.Within(time.Minute, "the end of "+m.String(), p.stop)
+			ending.Go(func() { _ = m.Within(time.Minute, "the end of "+m.String(), p.stop) })
 		}
 		m.Note("%v is down", m)
 	}
+	ending.Wait()
 }
 
 // call passes the machine's program to f, unless that program has refused to start.
