@@ -53,12 +53,18 @@ export async function showTable(current) {
  * @type {Record<string, number>}
  */
 let listed = {};
+/**
+ * How many groups the headline counts in each state.
+ * @type {Record<string, number>}
+ */
+let counted = {};
 
 /**
  * paleIfWorse makes the lists of groups look old if the headline counts more troubles than they show. They take longer to load.
  * @param {Record<string, number>} states how many groups are in each state now
  */
 export function paleIfWorse(states) {
+  counted = states;
   $("groups").classList.toggle("old-lists", ["unavailable", "unstarted", "degraded"].some(state => states[state] > listed[state]));
 }
 
@@ -68,7 +74,7 @@ export function paleIfWorse(states) {
  */
 export function markListed(states) {
   listed = states;
-  paleIfWorse(states);
+  paleIfWorse(counted);
 }
 
 /** @param {string[]} before */
