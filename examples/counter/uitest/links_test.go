@@ -80,7 +80,7 @@ func TestNoDeadEndsInACluster(t *testing.T) {
 	t.Run("from a follower to the leader", func(t *testing.T) {
 		ctx := openBob(t)
 		follower := await(t, ctx, "a follower", `document.querySelector(".member.follower h3")?.firstChild.data`)
-		do(t, ctx, script(fmt.Sprintf(`location = "../~%s/" + location.search`, follower)))
+		do(t, ctx, chromedp.Navigate(root+"~"+follower+"/"+await(t, ctx, "the query", `location.search`)))
 		follow(t, ctx, "Open the page of the leader")
 		await(t, ctx, "the leader's verdict", onGroup+"&&"+summary("All members answer"))
 	})
@@ -121,7 +121,7 @@ func TestNoDeadEndsInACluster(t *testing.T) {
 		ctx := openBob(t)
 		other := await(t, ctx, "a member on another process", `[...document.querySelectorAll(".member h3")]
 			.map(h => h.firstChild.data).find(id => id !== "n1")`)
-		do(t, ctx, script(fmt.Sprintf(`location = "../~%s/" + location.search`, other)))
+		do(t, ctx, chromedp.Navigate(root+"~"+other+"/"+await(t, ctx, "the query", `location.search`)))
 		await(t, ctx, "its page", says("#usage", "On "+other))
 		all[other[1]-'1'].Kill()
 		do(t, ctx, chromedp.Reload())
@@ -149,14 +149,15 @@ func TestPageOfADeletedGroup(t *testing.T) {
 }
 
 func TestNoDeadEndsOnAHost(t *testing.T) {
-	ctx := visit(t, startShards(t, launch.Build(t, aHost.dir), 3)[0].page()+"?group=eve")
+	page := startShards(t, launch.Build(t, aHost.dir), 3)[0].page()
+	ctx := visit(t, page+"?group=eve")
 	await(t, ctx, "a page", summary(`has no group "eve"`))
 	follow(t, ctx, "All groups")
 	await(t, ctx, "the Host", summary(aHost.well))
 	do(t, ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "eve"))
 	await(t, ctx, "a hint", says("#nothing", "other processes may have it"))
 
-	do(t, ctx, script(`location = "?group=00-of-4"`))
+	do(t, ctx, chromedp.Navigate(page+"?group=00-of-4"))
 	await(t, ctx, "a group", summary(" leads. "))
 	follower := await(t, ctx, "a follower", `document.querySelector(".member:not(.leader) h3")?.firstChild.data`)
 	if follower != "n1" {
