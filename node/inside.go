@@ -56,6 +56,9 @@ func (i *nodeInside) VotersWithoutLeader() (heard, silent []raft.PeerID) {
 	return i.replica.Latest.VotersWithoutLeader()
 }
 
+// View returns the status that the member has last published. It is cheap, and the caller must not change it.
+func (i *nodeInside) View() *replica.View { return i.replica.View() }
+
 // Settled reports whether the member may serve reads without contacting the leader. It must be a voter that has applied
 // at least one entry, is not a witness, and has not diverged.
 func (i *nodeInside) Settled() bool { return i.replica.Settled() }

@@ -179,7 +179,8 @@ func (n *Node) checkNewPeers(peers []raft.Peer) error {
 // Locate gives this member hints about the current addresses of all members, itself included. They may come from a
 // service registry or from package autopilot, and replace the previous hints. If a peer is unreachable, this member
 // tries the hinted address, and switches to it once the peer answers there. So a group recovers even after a majority
-// has changed its addresses.
+// has changed its addresses. A member whose own address has changed may be a copy, so include the members that have not moved:
+// it dials no other address until it hears from one of them.
 //
 // Locate does not block. It returns the members that have already answered at a new address, with that address. Write
 // these addresses to the configuration soon, with [SetAddr]. Until then, a process that runs at the old address, on a

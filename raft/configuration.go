@@ -56,6 +56,10 @@ type Configuration struct {
 	// directory at the old address, which could vote too. To invalidate that copy, the member gives its own directory a
 	// new ID ([Incarnation]), and then leaves this list.
 	Moved []PeerID
+	// Unconfirmed lists the members whose addresses date from before the group was started at other addresses. The group may
+	// be a copy, whose original still runs there, so members don't dial these addresses unless node.Options.Peers has them.
+	// A member leaves the list when its address is changed, or when a member answers at its listed address.
+	Unconfirmed []PeerID `json:",omitempty"`
 	// Life is a random ID that the group gets when it is bootstrapped. A group that is bootstrapped again, or imported
 	// from a backup, gets a different ID, and the members of the two groups reject each other. Life is 0 if the group
 	// has had no leader yet, or if some members run a release that does not understand it.
@@ -128,7 +132,7 @@ func (c Configuration) Members() []Peer {
 func (c *Configuration) Clone() Configuration {
 	return Configuration{
 		c.Index, slices.Clone(c.Voters), slices.Clone(c.Learners), slices.Clone(c.Outgoing), c.Origin,
-		slices.Clone(c.Incarnations), slices.Clone(c.Moved), c.Life, c.Recovery,
+		slices.Clone(c.Incarnations), slices.Clone(c.Moved), slices.Clone(c.Unconfirmed), c.Life, c.Recovery,
 		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(), cloneSchemas(c.Schemas), c.SkipTo,
 	}
 }
@@ -206,7 +210,7 @@ func (c *Configuration) Validate() error {
 		errs = append(errs, d.Validate())
 	}
 	v := &c.Verification
-	named := slices.Concat(v.Agreed, v.Diverged, v.Disputed, c.Moved)
+	named := slices.Concat(v.Agreed, v.Diverged, v.Disputed, c.Moved, c.Unconfirmed)
 	for _, s := range c.Schemas {
 		named = append(named, s.Members...)
 	}

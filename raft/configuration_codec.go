@@ -22,6 +22,7 @@ type wireConfiguration struct {
 
 	Incarnations []wireIncarnation `codec:"incarnations,omitempty"`
 	Moved        []PeerID          `codec:"moved,omitempty"`
+	Unconfirmed  []PeerID          `codec:"unconfirmed,omitempty"`
 	Life         uint64            `codec:"life,omitempty"`
 
 	RecoveryTerm  Term  `codec:"recovery_term,omitempty"`
@@ -108,7 +109,7 @@ func EncodeConfiguration(c Configuration) []byte {
 	v := &c.Verification
 	w := wireConfiguration{
 		Voters: toWire(c.Voters), Learners: toWire(c.Learners), Outgoing: toWire(c.Outgoing),
-		Origin: c.Origin, Moved: c.Moved, Life: c.Life, Version: c.Version,
+		Origin: c.Origin, Moved: c.Moved, Unconfirmed: c.Unconfirmed, Life: c.Life, Version: c.Version,
 		Verified: v.Index, Agreed: v.Agreed, Diverged: v.Diverged, Disputed: v.Disputed,
 		Verifying: v.Pending, RecoveryTerm: c.Recovery.Term, RecoveryIndex: c.Recovery.Index,
 		SkipTerm: c.SkipTo.Term, SkipIndex: c.SkipTo.Index,
@@ -149,7 +150,7 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 		Index: i, Voters: fromWire(w.Voters), Learners: fromWire(w.Learners),
 		Outgoing: fromWire(w.Outgoing), Origin: w.Origin, Life: w.Life, Version: w.Version,
 		Moved: orNil(w.Moved), Recovery: LogID{Term: w.RecoveryTerm, Index: w.RecoveryIndex},
-		SkipTo: LogID{Term: w.SkipTerm, Index: w.SkipIndex},
+		SkipTo: LogID{Term: w.SkipTerm, Index: w.SkipIndex}, Unconfirmed: orNil(w.Unconfirmed),
 		Verification: Verification{
 			w.Verified, orNil(w.Agreed), orNil(w.Diverged), orNil(w.Disputed), w.Verifying,
 		},
@@ -189,6 +190,7 @@ func checkSize(data []byte) error {
 
 		Incarnations codec.Raw `codec:"incarnations"`
 		Moved        codec.Raw `codec:"moved"`
+		Unconfirmed  codec.Raw `codec:"unconfirmed"`
 		Descriptions codec.Raw `codec:"descriptions"`
 		Agreed       codec.Raw `codec:"agreed"`
 		Diverged     codec.Raw `codec:"diverged"`
@@ -208,7 +210,7 @@ func checkSize(data []byte) error {
 		return fmt.Errorf("it has a list of %d incarnations, the limit is %d", n, 2*MaxMembers)
 	}
 	for _, list := range [][]byte{
-		lists.Moved, lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed, lists.Schemas,
+		lists.Moved, lists.Unconfirmed, lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed, lists.Schemas,
 	} {
 		if n := listLength(list); n > 2*MaxMembers {
 			return fmt.Errorf("it has metadata about %d members, the limit is %d", n, 2*MaxMembers)

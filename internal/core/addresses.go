@@ -24,7 +24,10 @@ import (
 func (c *Core) Address(id raft.PeerID) (string, bool) {
 	if addr, known := c.knownAddress(id); known {
 		addr, _ = c.addresses.Relocated(id, addr)
-		return addr, true
+		if id != c.o.ID && c.mustAvoid(id, addr) {
+			addr = c.addrInsteadOf(id, addr)
+		}
+		return addr, addr != ""
 	}
 	given, ok := c.o.Peers.Peer(id)
 	return given.Addr, ok
@@ -171,6 +174,7 @@ func (c *Core) fromWantedDataDir(m *raft.Message) bool {
 func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {
 	c.advance(now)
 	c.addresses.SetHints(hints)
+	c.noteOwnMove()
 }
 
 // relocate records that a member is reachable at addr.
@@ -192,16 +196,20 @@ func (c *Core) dropStoredRelocations() {
 }
 
 // searchRoutes returns the address pairs to try for an unreachable peer: each possible address of the peer, combined
-// with each possible reply address of this member. It returns nil if there is only one pair.
+// with each possible reply address of this member. It returns nil if the only pair is that of the stored addresses.
 func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
 	choices := func(id raft.PeerID) []string {
-		given, _ := c.o.Peers.Peer(id)
 		inUse, _ := c.Address(id)
 		known, _ := c.knownAddress(id)
 		// List the member's possible addresses. If several answer, the latest answer wins.
-		return c.addresses.Choices(id, given.Addr, inUse, known)
+		all := c.addresses.Choices(id, c.givenAddr(id), inUse, known)
+		return slices.DeleteFunc(all, func(addr string) bool { return c.mustAvoid(id, addr) })
 	}
-	return addresses.Routes(choices(id), choices(c.o.ID))
+	there, back := choices(id), choices(c.o.ID)
+	if len(there) == 1 && len(back) == 1 && c.unconfirmedAddr(id) == "" {
+		return nil
+	}
+	return addresses.Routes(there, back)
 }
 
 // search tries other addresses for the peers that this member needs but can't reach. A leader searches for its silent
@@ -215,7 +223,10 @@ func (c *Core) search() {
 		c.eachVoter(c.lookFor)
 	}
 	for _, p := range c.peers() {
-		if c.now-p.LastReply >= c.times.search {
+		// A follower that answers in place of its unconfirmed address must be found too, so that the address can be stored.
+		stored := c.unconfirmedAddr(p.ID)
+		_, isFound := c.addresses.Relocated(p.ID, stored)
+		if c.now-p.LastReply >= c.times.search || (stored != "" && !isFound) {
 			c.lookFor(p.ID)
 		}
 	}

@@ -194,6 +194,7 @@ func (c *Core) relistVoters() bool {
 	c.renewAfterMove()
 	conf := c.configuration()
 	due := c.log.IncarnationDurable() && message.Succeeds(c.log.Incarnation(), conf.Incarnation(c.o.ID))
+	due = due || (len(conf.Unconfirmed) > 0 && !c.hasUnconfirmed())
 	for _, p := range c.leading.peers {
 		due = due || (p.Incarnation != conf.Incarnation(p.ID) && conf.IsVoter(p.ID) &&
 			c.nextIncarnation(p.ID) != conf.Incarnation(p.ID))

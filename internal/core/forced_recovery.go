@@ -68,6 +68,8 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 		return fmt.Errorf("%w: the newest snapshot of %s is damaged, and its log begins with entry %d; "+
 			"reset the peers on another survivor", raft.ErrBadConfiguration, c.o.ID, c.log.First())
 	}
+	// The operator has named every address.
+	c.move.isConfirmed = true
 	c.abortInstall() // installing an old leader's snapshot would overwrite the forced configuration
 	skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))
 	c.beginTerm(raft.HardState{Term: c.termOfSurvivors() + skip, Vote: c.o.ID})

@@ -125,6 +125,7 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 		c.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
 		c.noteMismatch(m.From)
+	case c.mayBeOtherDeployment(m):
 	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
 		c.onMismatch(m)
 	default:

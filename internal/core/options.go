@@ -21,6 +21,8 @@ type Options struct {
 	ID      raft.PeerID
 	// Addr is the address of this process. An address in the configuration takes precedence.
 	Addr string
+	// AddrIsExact is set if the group stores Addr as this member's address, so that a difference proves a move; see copies.go.
+	AddrIsExact bool
 
 	// A follower that loses its leader campaigns after one to two times ElectionTimeout.
 	ElectionTimeout   time.Duration

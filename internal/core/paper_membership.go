@@ -83,6 +83,7 @@ type leaver struct {
 // for the change that is already in progress waits for the same result.
 func (c *Core) Change(now time.Duration, ch Change) {
 	c.advance(now)
+	c.noteNamedAddrs(ch.Edits)
 	if err := c.beginChange(&ch); err != nil {
 		refused := Changed{ID: ch.ID, Err: err}
 		if errors.Is(err, raft.ErrConfigurationStale) {
@@ -155,11 +156,15 @@ func (c *Core) checkSize(conf *raft.Configuration, next raft.Configuration) erro
 			next.Moved = append(next.Moved, p.ID)
 		}
 	}
-	limit := message.MaxFullSize
+	return message.CheckSize(next, max(c.maxConfigurationBytes(), message.FullSize(*conf)))
+}
+
+// maxConfigurationBytes returns the limit of a configuration's [message.FullSize].
+func (c *Core) maxConfigurationBytes() int {
 	if c.o.MaxEntryBytes > 0 {
-		limit = min(limit, c.o.MaxEntryBytes-raft.FrameHead)
+		return min(message.MaxFullSize, c.o.MaxEntryBytes-raft.FrameHead)
 	}
-	return message.CheckSize(next, max(limit, message.FullSize(*conf)))
+	return message.MaxFullSize
 }
 
 // leadsTo reports whether conf has the same members as target, ignoring the outgoing voters of a joint configuration.
@@ -405,13 +410,14 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 	message.SetIncarnations(&next, c.nextIncarnation)
 	checkRelisted(before, &next)
 	c.noteMoves(before, &next)
+	c.listUnconfirmed(&next)
 	c.noteSchemas(&next)
 	metadata.Trim(&next, metadata.MaxBytes(c.o.MaxEntryBytes))
 	for _, p := range next.Members() {
 		c.forgetLeaver(p.ID)
 	}
 	for _, p := range before.Members() {
-		if _, stays := next.Peer(p.ID); !stays && p.ID != c.o.ID {
+		if _, stays := next.Peer(p.ID); !stays && p.ID != c.o.ID && !c.mustAvoid(p.ID, p.Addr) {
 			c.leading.leavers = append(c.leading.leavers, leaver{peer: p})
 		}
 	}

@@ -35,6 +35,9 @@ type Status struct {
 	Tentative bool
 	// Relocated lists the members that answer at addresses other than the configured ones.
 	Relocated []raft.Peer
+	// Avoided lists the members whose configured addresses must not be dialed, with those addresses; see copies.go. It includes
+	// this member, if that has moved.
+	Avoided []raft.Peer
 	// RolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
 	RolledBack bool
 	First      raft.Index // first index of the log
@@ -165,6 +168,16 @@ type PeerStatus struct {
 	Contradicts bool
 }
 
+// Dialable returns p with the address at which it has answered, if that is not the configured one. It returns false if p has no
+// address that may be dialed.
+func (s *Status) Dialable(p raft.Peer) (raft.Peer, bool) {
+	isPeer := func(q raft.Peer) bool { return q.ID == p.ID }
+	if at := slices.IndexFunc(s.Relocated, isPeer); at >= 0 {
+		return s.Relocated[at], true
+	}
+	return p, !slices.ContainsFunc(s.Avoided, isPeer)
+}
+
 // Settled returns the first index of the log, and the last one that is committed and durable.
 func (c *Core) Settled() (first, last raft.Index) {
 	return c.log.First(), min(c.log.Commit(), c.log.Durable())
@@ -177,8 +190,8 @@ func (c *Core) Status() Status {
 		WasCurrent: c.wasCurrent, ChecksUnknownPeer: c.peerCheck.asked,
 		AcceptedUnknown: c.acceptedUnknown, Tentative: c.log.TentativeFrom() != 0,
 		RolledBack: c.rolledBack, Superseded: c.superseded(),
-		Relocated: c.addresses.RelocatedIn(c.configuration()),
-		First:     c.log.First(), Last: c.log.Last(), Durable: c.log.Durable(),
+		Relocated: c.addresses.RelocatedIn(c.configuration()), Avoided: c.avoidedPeers(),
+		First: c.log.First(), Last: c.log.Last(), Durable: c.log.Durable(),
 		Committed: c.log.Commit(), Applied: c.log.Applied(), Configuration: *c.configuration(),
 		Snapshot: *c.log.Snapshot(), Installing: c.installing.Meta, InstalledBytes: c.installedBytes,
 		LacksState: c.log.LacksState(), ConfigurationLost: !c.log.KnowsConfiguration(),
@@ -234,6 +247,7 @@ type Summary struct {
 
 	Situation
 	LeaderAddr    string
+	Avoided       int
 	Configuration raft.Index
 	// Committed is set if the configuration is committed.
 	Committed       bool
@@ -259,6 +273,7 @@ func (c *Core) Summary() Summary {
 		RolledBack: c.rolledBack,
 	}
 	o.LeaderAddr, _ = c.Address(c.leader)
+	o.Avoided = len(c.avoidedPeers())
 	for i, p := range c.peers() {
 		if c.now-p.LastReply > c.o.ElectionTimeout {
 			o.Silent |= 1 << i

@@ -14,7 +14,7 @@ import (
 // A host that goes by the outline would be late to report a new field of Status, unless
 // Core.Summary knows it.
 func TestSummaryAccountsForAllOfTheStatus(t *testing.T) {
-	shown := "Situation Configuration Snapshot Refused AcceptedUnknown RolledBack Peers"
+	shown := "Situation Configuration Snapshot Refused AcceptedUnknown RolledBack Peers Avoided"
 	zeroWhileCalm := "Superseded Relocated Installing InstalledBytes LacksState Changing " +
 		"Transferring NoVote Awaited AwaitsAll ConfigurationLost MismatchedPeers Removed Blocked " +
 		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer Refusing ContradictedBy RecoveredAhead"

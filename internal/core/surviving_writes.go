@@ -38,7 +38,7 @@ func (c *Core) CompareLogs(now time.Duration, voters []raft.Peer) {
 			continue
 		}
 		named := i < len(voters)
-		if addr, known := c.Address(p.ID); known && !named {
+		if addr, known := c.Address(p.ID); !named && (known || c.mustAvoid(p.ID, p.Addr)) {
 			p.Addr = addr
 		}
 		_, hadLog := former.Peer(p.ID)

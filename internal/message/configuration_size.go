@@ -20,7 +20,7 @@ const (
 // voter. It leaves out the members' metadata, which a leader drops if there is no room.
 func FullSize(c raft.Configuration) int {
 	full := raft.Configuration{
-		Voters: c.Voters, Learners: c.Learners, Outgoing: c.Outgoing, Moved: c.Moved,
+		Voters: c.Voters, Learners: c.Learners, Outgoing: c.Outgoing, Moved: c.Moved, Unconfirmed: c.Unconfirmed,
 		Origin: math.MaxUint32, Life: math.MaxUint64,
 	}
 	SetIncarnations(&full, func(raft.PeerID) uint64 { return math.MaxUint64 })

@@ -87,6 +87,14 @@ func (b *Book) Len() int { return len(b.learned) }
 // SetHints replaces the address hints. A hint is an address that a member, possibly this one, has reported for itself.
 func (b *Book) SetHints(hints []raft.Peer) { b.hints = hints }
 
+// Hint returns a member's address from [Book.SetHints], or "".
+func (b *Book) Hint(id raft.PeerID) string {
+	if i := slices.IndexFunc(b.hints, func(p raft.Peer) bool { return p.ID == id }); i >= 0 {
+		return b.hints[i].Addr
+	}
+	return ""
+}
+
 // Relocate records that a member has answered at a new address (at). It replaces both the address used so far (known)
 // and the configured address (listed).
 func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
@@ -136,9 +144,7 @@ func (b *Book) Choices(id raft.PeerID, others ...string) (list []string) {
 			list = append(slices.DeleteFunc(list, func(a string) bool { return a == addr }), addr)
 		}
 	}
-	if i := slices.IndexFunc(b.hints, func(p raft.Peer) bool { return p.ID == id }); i >= 0 {
-		add(b.hints[i].Addr)
-	}
+	add(b.Hint(id))
 	for _, addr := range others {
 		add(addr)
 	}
@@ -154,11 +160,8 @@ func (r Route) ID(salt uint64) uint64 {
 	return salt<<33 | 1<<32 | uint64(raft.Checksum([]byte(r.There+" "+r.Back)))
 }
 
-// Routes pairs each peer address with each return address. It returns nil if only one pair is possible.
+// Routes pairs each peer address with each return address.
 func Routes(there, back []string) (list []Route) {
-	if len(there) == 1 && len(back) == 1 {
-		return nil
-	}
 	for _, t := range there {
 		for _, b := range back {
 			list = append(list, Route{t, b})

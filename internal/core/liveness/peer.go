@@ -152,6 +152,12 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 	k, election := &p.link, t.o.ElectionTimeout
 	interval := min(b.Interval, election)
 	switch {
+	// Two processes may use the peer's ID, if this Host's address once belonged to another deployment. The one at the peer's
+	// configured address prevails.
+	case b.Run != k.Run && k.Up && p.isElsewhere(b):
+		return
+	case b.Run != k.Run && b.Addr == p.addr && p.isElsewhere(&p.last):
+		p.formerRun, p.heard, p.last = k.Run, false, message.HostHeartbeat{}
 	case b.Run == k.Run && b.Seq <= p.last.Seq, b.Run == p.formerRun && p.heard:
 		return // a newer heartbeat has already arrived
 	case b.Addr == "" && p.addr == "":
@@ -182,6 +188,11 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 		min(latenessMargin*max(p.lateness, k.Lag, t.lag), election)
 	t.publish(p)
 	t.compare(p, b)
+}
+
+// isElsewhere reports whether a heartbeat names another address than the groups have for the peer.
+func (p *peer) isElsewhere(b *message.HostHeartbeat) bool {
+	return b.Addr != "" && b.Addr != p.addr && p.addr != "" && !p.selfNamed
 }
 
 // learnLateness extends the timeout of a peer whose heartbeats arrive late. A very long delay is taken for an outage,

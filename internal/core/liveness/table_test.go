@@ -264,3 +264,23 @@ func TestHashesNeverChange(t *testing.T) {
 	require.Equal(t, 41, l.bucket())
 	require.Equal(t, uint32(0x828e71c), l.supportHash(7))
 }
+
+// A Host of another deployment has the peer's ID, and still sends heartbeats to this Host's address.
+func TestHostOfAnotherDeploymentDoesNotTakeTheLink(t *testing.T) {
+	for name, outage := range map[string]time.Duration{"while the link is up": 0, "during an outage": election} {
+		t.Run(name, func(t *testing.T) {
+			w := newPair(1)
+			w.b.mute = true
+			w.run(outage)
+			w.b.mute = false
+
+			for seq := range uint64(20) {
+				w.a.Receive(w.now, raft.Message{Group: Group, From: "b", To: "a",
+					Body: &message.HostHeartbeat{Run: 9, Seq: seq + 1, Interval: interval, Addr: "elsewhere"}})
+				w.run(interval)
+			}
+
+			require.True(t, w.a.members[0].To("b").Live(2))
+		})
+	}
+}

@@ -34,6 +34,8 @@ type Options struct {
 	// Bootstrap says whether this replica may bootstrap the group. The start adds what the stores show.
 	Bootstrap *bootstrap.Facts
 	Origin    uint32
+	// AddrIsExact is core.Options.AddrIsExact.
+	AddrIsExact bool
 
 	Witness      bool
 	StateMachine fsm.StateMachine // nil for a witness

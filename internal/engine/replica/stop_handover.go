@@ -118,14 +118,14 @@ func (r *Replica) awaitLeadership(ctx context.Context) {
 // ping waits for a round trip to a member, or until the transport gives up on that member. It returns false if it was interrupted.
 func (r *Replica) ping(ctx context.Context, id raft.PeerID) bool {
 	v := r.View()
-	peers := slices.Concat(v.Relocated, v.Configuration.Members())
-	at := slices.IndexFunc(peers, func(p raft.Peer) bool { return p.ID == id })
-	if at < 0 {
+	listed, isMember := v.Configuration.Peer(id)
+	p, ok := v.Dialable(listed)
+	if !isMember || !ok {
 		return false
 	}
 	// Any reply will do, also the error of a release that lacks this operation. No caller has waited for so long, so the request
 	// costs its receiver nothing.
-	r.Requests.AskEach(ctx, peers[at:at+1], &member.AdminRequest{Op: member.OpFindCaller, Patience: math.MaxInt64})
+	r.Requests.AskEach(ctx, []raft.Peer{p}, &member.AdminRequest{Op: member.OpFindCaller, Patience: math.MaxInt64})
 	return ctx.Err() == nil && r.Running()
 }
 

@@ -1,0 +1,119 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// restartAt starts the member at addr. Its Options.Peers has that address, and the given others.
+func (m *member) restartAt(addr string, others ...raft.Peer) {
+	m.addr = addr
+	m.adjust = func(o *Options) {
+		o.Addr = addr
+		o.Peers = message.WithOrigin(raft.Configuration{Voters: append([]raft.Peer{{ID: m.id, Addr: addr}}, others...)})
+	}
+	m.restart()
+}
+
+// commits requires that the members elect a leader, and apply a new command.
+func (c *cluster) commits(command string, members ...*member) {
+	c.t.Helper()
+	c.pass(10 * testElection)
+	members[0].propose(command)
+	c.pass(testElection)
+	for _, m := range members {
+		require.Contains(c.t, m.commands(), command, m.id)
+	}
+}
+
+// newMovedMajority returns a group of which a and b have moved, and know nothing of c. That member still runs.
+func newMovedMajority(t *testing.T) (_ *cluster, a, b *member) {
+	c := newCluster(t, "a", "b", "c")
+	a, b = c.elect("a"), c.member("b")
+	a.restartAt("new-a:1", raft.Peer{ID: "b", Addr: "new-b:1"})
+	b.restartAt("new-b:1", raft.Peer{ID: "a", Addr: "new-a:1"})
+	c.commits("x", a, b)
+	require.Empty(t, c.member("c").commands())
+	return c, a, b
+}
+
+func (c *cluster) leaderOf(members ...*member) *member {
+	for _, m := range members {
+		if m.role == Leader {
+			return m
+		}
+	}
+	require.FailNow(c.t, "no leader")
+	return nil
+}
+
+func TestStoredAddressStaysUnconfirmedAfterTheMoveIsStored(t *testing.T) {
+	c, a, b := newMovedMajority(t)
+	c.leaderOf(a, b).must(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: "a", Addr: a.addr}, {ID: "b", Addr: b.addr}}})
+
+	a.restart()
+	b.restart()
+	c.commits("y", a, b)
+
+	require.Empty(t, c.member("c").commands())
+	require.Equal(t, []raft.Peer{{ID: "c", Addr: "c:1"}}, a.Status().Avoided)
+}
+
+func TestOperatorConfirmsAnAddressBySettingItAgain(t *testing.T) {
+	c, a, b := newMovedMajority(t)
+
+	c.leaderOf(a, b).change(message.Edit{Kind: message.EditAddr, Peers: peersOf("c")})
+
+	c.commits("y", a, b, c.member("c"))
+	require.Empty(t, a.configuration().Unconfirmed)
+}
+
+func TestUnmovedMemberConfirmsItsAddressByCalling(t *testing.T) {
+	c, a, b := newMovedMajority(t)
+
+	c.member("c").restartAt("c:1", raft.Peer{ID: "a", Addr: a.addr}, raft.Peer{ID: "b", Addr: b.addr})
+
+	c.commits("y", a, b, c.member("c"))
+}
+
+func TestMovedMemberCompletesAMajorityAlthoughItsPeersAreWrong(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b := c.elect("a"), c.member("b")
+	b.crash()
+	a.must(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: "b", Addr: "new:1"}}})
+	a.crash()
+
+	b.restartAt("new:1", raft.Peer{ID: "c", Addr: "wrong:1"})
+
+	c.commits("x", b, c.member("c"))
+}
+
+func TestGroupMovesBackBeforeItsMoveIsStored(t *testing.T) {
+	c, a, b := newMovedMajority(t)
+
+	for _, m := range []*member{a, b} {
+		m.restartAt(string(m.id) + ":1")
+	}
+
+	c.commits("y", a, b, c.member("c"))
+}
+
+func TestCopyBelievesItsHintsOverAPeerThatHasNoneYet(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b := c.elect("a"), c.member("b")
+	a.addr, b.addr = "new-a:1", "new-b:1"
+	a.restart()
+	a.SetHints(c.now, []raft.Peer{{ID: "a", Addr: a.addr}, {ID: "b", Addr: b.addr}})
+
+	a.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: "b", To: "a", Term: a.term() + 1,
+		Body: &message.RequestVote{Pre: true, Last: a.log.Last(), Addr: "b:1"}})
+
+	addr, _ := a.Address("b")
+	require.Equal(t, b.addr, addr)
+	_, isKnown := a.Address("c")
+	require.False(t, isKnown)
+}

@@ -1,0 +1,38 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestEmptyMemberJoinsOnlyWhereItsPeersLead(t *testing.T) {
+	for name, test := range map[string]struct {
+		others []raft.Peer
+		joins  bool
+	}{
+		"the leader":                   {peersOf("a"), true},
+		"a follower":                   {peersOf("b"), true},
+		"a follower, and a mistake":    {[]raft.Peer{{ID: "a", Addr: "wrong:1"}, {ID: "b", Addr: "b:1"}}, true},
+		"nobody":                       {nil, true},
+		"the same IDs elsewhere":       {[]raft.Peer{{ID: "a", Addr: "other-a:1"}, {ID: "b", Addr: "other-b:1"}}, false},
+		"members that the group lacks": {peersOf("x", "y"), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClusterWith(t, nil, message.WithOrigin(raft.Configuration{Voters: peersOf("a", "b", "c")}))
+			a, empty := c.elect("a"), c.member("c")
+			a.propose("x")
+			c.settle()
+
+			empty.restartAt("c:1", test.others...)
+			empty.wipe()
+			c.pass(10 * testElection)
+
+			require.Equal(t, test.joins, len(empty.commands()) > 0)
+			require.Equal(t, test.joins, len(empty.Status().MismatchedPeers) == 0)
+		})
+	}
+}
