@@ -67,6 +67,9 @@ type Member struct {
 	Removed       bool
 	// Silent lists the members that are not responding to this leader.
 	Silent []raft.PeerID
+	// Avoided lists the members whose configured addresses must not be called, because this group may be a copy of the one
+	// that runs there; see moves.go.
+	Avoided []raft.Peer
 	// NeedsLeader is true if this process can't work without reaching the leader. It then requests a leadership
 	// transfer when the leader is unreachable; see handover.go.
 	NeedsLeader bool
@@ -95,6 +98,11 @@ type Agent struct {
 	missedLeader string // the address of a leader that this machine can't reach; see handover.go
 	// missedFrom is the discovery round in which the leader was first found unreachable.
 	missedFrom int
+
+	// unmoved lists the members that have spoken from an address in Member.Avoided. unmovedFrom is the discovery round in
+	// which the first one did.
+	unmoved     []raft.Peer
+	unmovedFrom int
 
 	leaving bool
 	// omitted is the highest log index at which a leader has reported that this machine is not a member.
@@ -288,9 +296,11 @@ func (a *Agent) recipients() []string {
 		return slices.DeleteFunc(slices.Clone(a.seeds), a.hears)
 	default:
 		for _, p := range slices.Concat(m.Configuration.Voters, m.Configuration.Outgoing) {
-			to = append(to, p.Addr)
+			if !a.avoids(p) {
+				to = append(to, p.Addr)
+			}
 		}
-		if own, member := m.Configuration.Peer(a.o.Self.ID); member {
+		if own, member := m.Configuration.Peer(a.o.Self.ID); member && (!a.avoids(own) || len(a.unmoved) > 0) {
 			// Also contact this member's own configured address. If another machine with the same ID replies there,
 			// this machine runs on a copy of its data directory; see moves.go.
 			to = append(to, own.Addr)
@@ -323,6 +333,7 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 	slices.SortStableFunc(addrs, func(x, y string) int { return rank(x) - rank(y) })
 	for _, addr := range addrs {
 		if c := replies[addr]; !a.record.otherGroup(&c.Record) {
+			a.noteUnmoved(raft.Peer{ID: c.ID, Addr: addr})
 			err = errors.Join(err, a.processReply(&c), a.noteOriginal(addr, &c))
 		}
 	}
@@ -380,6 +391,7 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 		a.callNextRound(c.Addr)
 		a.attempt = attempt{wait: bootstrapWaitRounds}
 	}
+	a.noteUnmoved(raft.Peer{ID: c.ID, Addr: c.Addr})
 	c.Joined = max(c.Joined, a.record.Added[c.Dir])
 	at := slices.IndexFunc(a.callers, func(k caller) bool { return k.ID == c.ID })
 	if at >= 0 {

@@ -110,7 +110,7 @@ func (a *Agent) AnnounceDead(dead []raft.Peer) (c Card, to []string) {
 	}
 	for _, p := range a.member.Configuration.Members() {
 		leaves := func(d raft.Peer) bool { return d.ID == p.ID }
-		if p.ID != a.o.Self.ID && a.hears(p.Addr) && !slices.ContainsFunc(dead, leaves) {
+		if p.ID != a.o.Self.ID && a.hears(p.Addr) && !a.avoids(p) && !slices.ContainsFunc(dead, leaves) {
 			to = append(to, p.Addr)
 		}
 	}
