@@ -40,7 +40,7 @@ func (j *job) storeAddresses(
 	for _, m := range g.Members {
 		// Include other members that have moved, unless their new address is still taken, which would fail the change.
 		also := (slices.Contains(g.Moved, m.ID) || m.Incoming()) && j.processes.Predecessor(g, m.ID) == ""
-		if p := j.processes[m.ID]; p != nil && p.Addr != m.Addr && (moved(m.ID) || also) {
+		if p := j.processes[m.ID]; p != nil && (p.Addr != m.Addr || slices.Contains(g.Avoided, m.ID)) && (moved(m.ID) || also) {
 			edits.Add("addr", string(m.ID)+"="+p.Addr)
 		}
 	}

@@ -145,6 +145,33 @@ func TestRebalanceFindsAMajorityThatHasMoved(t *testing.T) {
 	}
 }
 
+// The others can't tell the old address of c from one at which the original of a copy runs.
+func TestRebalanceConfirmsAHostThatWasDownWhileTheOthersMoved(t *testing.T) {
+	slow.Test(t)
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.boot("a", "b", "c")
+		f.found(2, "a", "b", "c")
+		f.Stop("a", "b", "c")
+		f.Addrs = map[raft.PeerID]string{"a": "new-a:1", "b": "new-b:1"}
+		f.BeforeReplica = func(_ raft.PeerID, o *node.Options, _ *rig.State) error {
+			o.Peers = f.Peers("a", "b")
+			return nil
+		}
+		f.boot("a", "b")
+		f.write("g0")
+		f.write("g1")
+		f.BeforeReplica = nil
+		f.boot("c")
+		settle()
+		settle()
+		require.Contains(t, fmt.Sprint(f.Leader("g0").Health().Problems), "may be a copy")
+
+		f.run(f.Rebalance(t.Context()))
+
+		f.requireWhole()
+	})
+}
+
 // leaveLearner leaves d as the learner of an unfinished move.
 func (f *fleet) leaveLearner() raft.Peer {
 	d := f.Peers("d")[0]

@@ -60,7 +60,9 @@ func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	for _, m := range g.Members {
 		view := g.views[m.ID]
 		left := (view != nil && len(view.Members) > 0 && g.Down(m.ID)) || slices.Contains(g.Moved, m.ID)
-		if (left && p.advertisesOtherAddr(m)) || p.staleAddresses[address{m.ID, m.Addr}] {
+		// Storing an avoided address again confirms it.
+		avoided := view != nil && slices.Contains(g.Avoided, m.ID)
+		if (left && p.advertisesOtherAddr(m)) || avoided || p.staleAddresses[address{m.ID, m.Addr}] {
 			ids = append(ids, m.ID)
 		}
 	}

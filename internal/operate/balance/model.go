@@ -73,6 +73,8 @@ type Group struct {
 	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
 	// Moved lists the members that answer the leader at an address other than their configured one.
 	Moved []raft.PeerID `json:"moved,omitempty"`
+	// Avoided lists the members whose configured addresses the leader does not dial, because the group has moved.
+	Avoided []raft.PeerID `json:"avoided,omitempty"`
 	// Slow lists the members whose machines are much slower than another voter's.
 	Slow []raft.PeerID `json:"slow,omitempty"`
 	// Empty is true if the replica runs, but has no log entries and no configuration.
