@@ -232,10 +232,10 @@ func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 // the current addresses, which the caller passes to the next call for comparison.
 func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]string {
 	now, moved := map[raft.PeerID]string{}, false
-	var peers []raft.Peer
+	peers := slices.DeleteFunc(roster{c}.Peers(), c.avoids)
 	c.dir.read(func(s *directory.State) {
-		for _, p := range s.Processes() {
-			now[p.ID], peers = p.Addr, append(peers, p.Peer())
+		for _, p := range peers {
+			now[p.ID] = p.Addr
 			moved = moved || (before[p.ID] != p.Addr && s.Load(p.ID) > 0)
 		}
 	})

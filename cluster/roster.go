@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -16,6 +17,22 @@ func (c roster) Peers() (peers []raft.Peer) {
 		}
 	})
 	return peers
+}
+
+// Check implements [rpc.Roster].
+func (c roster) Check(p raft.Peer) error {
+	if c.avoids(p) {
+		return errAvoided
+	}
+	return nil
+}
+
+// Life implements [rpc.Roster].
+func (c roster) Life() uint64 {
+	if m := c.dirMember.Load(); m != nil {
+		return handle.Open(m.Node).View().Configuration.Life
+	}
+	return 0
 }
 
 // Find implements [rpc.Roster].

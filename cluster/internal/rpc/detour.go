@@ -32,6 +32,10 @@ type Roster interface {
 	Peers() []raft.Peer
 	// Find returns the address of a process, or an error if the process is unknown or seems to be unreachable.
 	Find(raft.PeerID) (raft.Peer, error)
+	// Check returns an error if nothing may be sent to a process's address.
+	Check(raft.Peer) error
+	// Life returns the cluster's random ID, or 0 if this process does not know it yet.
+	Life() uint64
 }
 
 // detour is a path to a peer through another process.

@@ -32,6 +32,9 @@ func (letters) Find(id raft.PeerID) (raft.Peer, error) {
 	return raft.Peer{ID: id, Addr: string(id) + ":1"}, nil
 }
 
+func (letters) Check(raft.Peer) error { return nil }
+func (letters) Life() uint64          { return 1 }
+
 // inFour runs a test with the processes a to d. Their service "who" replies with the sender that it sees.
 func inFour(t *testing.T, test func(t *testing.T, net *transport.Network, all map[string]*process)) {
 	bubble.Test(t, func(t *testing.T) {

@@ -185,6 +185,14 @@ func (e *Endpoint) tick() {
 	}
 }
 
+// life returns [Roster.Life], or 0 without a roster. The caller must not hold e.mu.
+func (e *Endpoint) life() uint64 {
+	if e.opts.Roster == nil {
+		return 0
+	}
+	return e.opts.Roster.Life()
+}
+
 // receiver implements the transport's callbacks for an Endpoint.
 type receiver struct{ e *Endpoint }
 
@@ -212,6 +220,10 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 		return nil, nil, err
 	}
 	e, from := r.e, raft.Peer{ID: req.From, Addr: b.addr}
+	theirs, _ := b.find(kindLife)
+	if own := e.life(); theirs != 0 && own != 0 && theirs != own {
+		return nil, nil, errors.New("the address leads to a process of another cluster of the same name")
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.ctx.Err() != nil {

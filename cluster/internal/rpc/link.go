@@ -260,7 +260,7 @@ func (l *link) send() {
 	for again := true; again; {
 		runtime.Gosched() // let runnable callers add their requests to this batch
 		ctx, cancel := context.WithCancel(context.Background())
-		f := &flight{cancel: cancel}
+		f, life := &flight{cancel: cancel}, e.life()
 		e.mu.Lock()
 		l.starting = false
 		if !l.canSend() {
@@ -271,7 +271,11 @@ func (l *link) send() {
 		f.sentAt, f.heard, f.stamp = e.now, l.heard, l.nextStamp()
 		l.flights[f] = true
 		head := appendHead(buffer[:0], e.opts.Transport.Addr())
-		body := l.fill(f, f.stamp.append(head))
+		body := f.stamp.append(head)
+		if life != 0 {
+			body = whole(kindLife, life, nil).append(body)
+		}
+		body = l.fill(f, body)
 		l.wake()
 		e.mu.Unlock()
 
@@ -355,9 +359,32 @@ func (l *link) fill(f *flight, b []byte) []byte {
 	return b
 }
 
+// awaitRoster returns the error of [Roster.Check], if that lasts for a tick. The roster of a process that has just started or
+// joined objects for a moment, and the link must not count as failed then.
+func (l *link) awaitRoster(ctx context.Context) error {
+	o := &l.e.opts
+	if o.Roster == nil {
+		return nil
+	}
+	for pause := time.Millisecond; ; pause *= 2 {
+		err := o.Roster.Check(l.peer)
+		if err == nil || 2*pause > o.Patience/patienceTicks {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
 // transmit sends a batch, and returns its acknowledgement.
 func (l *link) transmit(ctx context.Context, body []byte) (batch, error) {
 	o := &l.e.opts
+	if err := l.awaitRoster(ctx); err != nil {
+		return batch{}, err
+	}
 	r := transport.Request{Cluster: o.Cluster, Group: Group, From: o.ID, To: l.peer.ID,
 		Kind: transport.AdminRequest, Body: body}
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, o.Patience/16) {

@@ -87,7 +87,7 @@ func (s *stamps) admit(from raft.PeerID, frames []frame) error {
 	if len(frames) == 0 || frames[0].kind != kindStamp {
 		return fmt.Errorf("%w: the batch has no stamp", raft.ErrCorrupt)
 	}
-	if len(frames) == 1 {
+	if len(frames) == 1 || (len(frames) == 2 && frames[1].kind == kindLife) {
 		// A ping has no effect that could be repeated.
 		return nil
 	}

@@ -46,6 +46,10 @@ const (
 	// kindTimeout directly precedes each part of a request that has a deadline. Its id field is the time left, in
 	// nanoseconds, so the clocks of the two processes need not agree.
 	kindTimeout = 13
+
+	// kindLife follows the stamp. Its id field is the random ID of the sender's cluster. A process of another cluster may have
+	// taken over the receiver's ID and address, and must not serve the batch.
+	kindLife = 14
 )
 
 const (
