@@ -59,4 +59,18 @@ var identityScripted = []mutant{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
 	{"members are looked for at their old addresses only", "internal/core/hooks.go", [][2]string{
 		{"c.search()", ""}}},
+	{"a copy dials its stored addresses", "internal/core/copies.go", [][2]string{
+		{"c.move.from = stored.Addr\n", ""}}},
+	{"a copy forgets the original once it has stored an address", "internal/core/copies.go", [][2]string{
+		{"next.Unconfirmed = append(next.Unconfirmed, p.ID)", ""}}},
+	{"a new member of a copy dials the addresses in its history", "internal/core/copies.go", [][2]string{
+		{"return !c.findsPeersByOtherMeans()", "return false"}}},
+	{"a copy tells the original's member of its removal", "internal/core/paper_membership.go", [][2]string{
+		{" && !c.mustAvoid(p.ID, p.Addr)", ""}}},
+	{"the autopilot of a copy calls the original", "internal/operate/discovery/agent.go", [][2]string{
+		{"if !a.avoids(p) {", "if true {"}}},
+	{"an empty member joins another deployment", "internal/core/group_identity.go", [][2]string{
+		{"case c.mayBeOtherDeployment(m):", ""}}},
+	{"an empty member believes a leader that its peers omit", "internal/core/other_deployments.go", [][2]string{
+		{"if isListed && (isAnswer ||", "if !isListed || (isAnswer ||"}}},
 }

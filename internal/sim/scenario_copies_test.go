@@ -56,6 +56,22 @@ func TestScenarioMissingVolumes(t *testing.T) {
 		"the logs are missing", "the directories are missing")
 }
 
+func TestScenarioClonedGroup(t *testing.T) {
+	slow.Test(t)
+	playSeeds(t, mistakes.RunCloned, "a member is not copied", "the copy removes a member of the original",
+		"the copy stores an address", "the copy adds a member")
+}
+
+func TestScenarioClonedGroupWithAutopilot(t *testing.T) {
+	slow.Test(t)
+	playSeeds(t, mistakes.RunClonedUnattended, "a member is not copied")
+}
+
+func TestScenarioRecycledAddress(t *testing.T) {
+	slow.Test(t)
+	playSeeds(t, mistakes.RunRecycled, "the other deployment has a member that the new one lacks")
+}
+
 func TestScenarioLostMajorityStartsAgain(t *testing.T) {
 	playSeeds(t, mistakes.RunGivenUp, "the old majority serves before they meet")
 }

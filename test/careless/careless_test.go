@@ -18,15 +18,8 @@ import (
 )
 
 var (
-	cellsFlag    = flag.String("cells", "", "play only the cells whose names match this regular expression")
-	unmendedFlag = flag.Bool("unmended", false, "also play the cells that are known to fail")
+	cellsFlag = flag.String("cells", "", "play only the cells whose names match this regular expression")
 )
-
-// unmended has the cells that are skipped, because they show a fault that is not mended yet. cells matches whole names.
-var unmended = []struct{ cells, reason string }{
-	{`.*/clone-(of-(idle|busy|majority|one)|during-outage)`, "a clone reaches its original"},
-	{`(node|host|host-with-peers)/recycled-address(-of-founder)?`, "an empty member joins another deployment"},
-}
 
 type cell struct {
 	column  *column
@@ -54,11 +47,6 @@ func TestCareless(t *testing.T) {
 	t.Cleanup(func() { t.Log(&total) })
 	for _, name := range slices.Sorted(maps.Keys(cells)) {
 		t.Run(name, func(t *testing.T) {
-			for _, u := range unmended {
-				if !*unmendedFlag && regexp.MustCompile("^("+u.cells+")$").MatchString(name) {
-					t.Skip(u.reason)
-				}
-			}
 			t.Parallel()
 			r, cost := table.PlayInChild(t, "TestCareless", name)
 			verdict := "passed"
@@ -67,7 +55,7 @@ func TestCareless(t *testing.T) {
 				t.Errorf("%s: %s", kind, r.Alarms[kind])
 			}
 			if t.Failed() {
-				t.Logf("\n%s\nreplay: go -C test test ./careless -run TestCareless -v -logs -unmended -cells '^%s$'", strings.Join(r.Steps, "\n"), name)
+				t.Logf("\n%s\nreplay: go -C test test ./careless -run TestCareless -v -logs -cells '^%s$'", strings.Join(r.Steps, "\n"), name)
 			}
 			t.Logf("%s %s; %s; %v of processor time", verdict, name, r.Summary, cost.Round(10*time.Millisecond))
 			total.Add(verdict, cost)

@@ -84,7 +84,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 		trailing = plenty
 	}
 	c, err := membertest.Start(core.Options{
-		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: !mayBootstrap, Foreign: m.older,
+		Group: "g", ID: m.ID, Addr: m.Addr, AddrIsExact: w.fleet != nil, Peers: given, NeverFounds: !mayBootstrap, Foreign: m.older,
 		Origin: m.disk.record.Origin, Witness: m.isWitness(),
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,

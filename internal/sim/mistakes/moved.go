@@ -45,12 +45,7 @@ func RunMoved(env Env) map[string]int {
 		// Stop enough voters that a quorum needs the member whose address has changed.
 		stopAll(left)
 		image.start()
-		w.await(makesProgress, "a majority with the moved member commits", func() bool {
-			command := w.awaitLeader(0).write()
-			w.RunUntil(w.Now() + heartbeat)
-			_, acked := w.acked[command]
-			return acked
-		})
+		w.awaitCommit()
 	}
 	w.storm(4)
 	w.calm()

@@ -78,7 +78,7 @@ func (m *machine) look() policy.Look {
 
 func (p *pilot) observe() {
 	s := p.member.Status()
-	m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed, Removed: s.Removed}
+	m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed, Removed: s.Removed, Avoided: s.Avoided}
 	m.Leader.ID = s.Leader
 	m.Leader.Addr, _ = p.member.Address(s.Leader)
 	for _, f := range p.look().Verdict.Problems {
@@ -129,6 +129,7 @@ func (p *pilot) answer(c discovery.Card) (discovery.Card, error) {
 // carry sends the peer discovery message c to addr over the simulated network. It calls arrive on delivery, unless the
 // message is lost.
 func (p *pilot) carry(addr string, c discovery.Card, arrive func(*pilot, discovery.Card)) {
+	p.w.checkDialed(p.machine, addr)
 	p.w.travel(func() {
 		for _, to := range p.w.machines {
 			if to.Addr == addr && to.pilot != nil && p.w.connected(p.machine, to) {

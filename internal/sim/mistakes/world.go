@@ -63,6 +63,10 @@ type world struct {
 	fleet *fleet
 	// recoveries is nil unless the operator has recovered each survivor; see recoveries.go.
 	recoveries *recoveries
+	// neighbor is another deployment on the same network, or nil. isCopy is true if this one was cloned from it; see
+	// neighbors.go.
+	neighbor *world
+	isCopy   bool
 
 	serial uint64
 	// acked maps each acknowledged command to its group, identified by the random ID that the group got at bootstrap.
@@ -200,6 +204,9 @@ func (w *world) reach(from *machine, addr string) *machine {
 			return to
 		}
 	}
+	if w.neighbor != nil && from.w == w {
+		return w.neighbor.reach(from, addr)
+	}
 	return nil
 }
 
@@ -222,6 +229,7 @@ func (w *world) travel(arrive func()) {
 func (w *world) send(from *machine, msg *raft.Message) {
 	w.checkOffered(from, msg)
 	addr, _ := from.member.Destination(msg)
+	w.checkDialed(from, addr)
 	data := transport.Encode(nil, msg)
 	w.HashMessage(data)
 	w.travel(func() {
@@ -234,6 +242,7 @@ func (w *world) send(from *machine, msg *raft.Message) {
 			w.hideRecovery(to, &decoded)
 			to.input(func(now time.Duration) { to.member.Receive(now, decoded) })
 			w.checkUnited(to)
+			w.checkOwnDeployment(from, to)
 		}
 	})
 }
