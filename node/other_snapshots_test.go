@@ -157,7 +157,7 @@ func runOnHost(t *testing.T, dir string, commands int) (int, error) {
 		require.NoError(t, err)
 		time.Sleep(time.Second)
 	}
-	_, err = n.Read(t.Context())
+	_, err = n.Read(within(t, time.Minute))
 	return len(state.all()), err
 }
 
