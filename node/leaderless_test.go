@@ -10,9 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
@@ -50,6 +52,40 @@ func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
 		c.leader()
 		require.Equal(t, 2, log.count("there is a leader again"))
 		c.stopAll()
+	})
+}
+
+func TestSurvivorNamesTheVotersThatHaveLostTheirLogs(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.write(c.leader(), 0, 1)
+		c.converge()
+		c.stopAll()
+		c.change = func(o *node.Options) { o.Bootstrap = node.BootstrapNever }
+		c.dirs["n1"], c.dirs["n2"] = t.TempDir(), t.TempDir()
+		c.start("n1")
+		c.start("n2")
+
+		_, err := c.start("n3").Apply(within(t, 10*time.Second), []byte("x"))
+
+		require.ErrorContains(t, err, "3 of 3 voters are up, a leader needs 2, but [n1 n2] have lost their logs")
+		c.stopAll()
+	})
+}
+
+func TestEmptyMemberOfAHostNamesTheDefaultMode(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		network := transport.NewNetwork(1).Transport("n1:1")
+		defer network.Close()
+		h, err := node.NewHost(node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: network, Logger: logtest.Logger(t)})
+		require.NoError(t, err)
+		defer h.Stop(t.Context())
+		n, err := h.Start(node.Options{Group: "a", StateMachine: &journal{}, Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}})
+		require.NoError(t, err)
+
+		_, err = n.Apply(within(t, time.Second), []byte("x"))
+
+		require.ErrorContains(t, err, "is not set in a Host")
 	})
 }
 

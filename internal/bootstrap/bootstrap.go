@@ -69,7 +69,7 @@ func (f Facts) WhyNot() string {
 	case f.Mode == IfEmpty:
 		return ""
 	case f.Mode == Never:
-		return "Options.Bootstrap is BootstrapNever"
+		return "Options.Bootstrap is BootstrapNever, or is not set in a Host"
 	case f.HadLog:
 		return "its directory shows that it has had a log (to start anew, empty the whole directory)"
 	case f.isRemote:
