@@ -232,7 +232,7 @@ func TestBackupAdvisesStaleOnlyWhereThatWorks(t *testing.T) {
 
 		n := g.Node(alone)
 		time.Sleep(time.Minute)
-		require.Contains(t, refusal(n), "stale=true")
+		require.Contains(t, refusal(n), "stale=true (raftctl backup --stale)")
 		require.NotEmpty(t, backup(t, n, "stale=true"))
 
 		require.NoError(t, n.Stop(t.Context()))

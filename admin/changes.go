@@ -164,7 +164,7 @@ func (h *handler) backup(
 }
 
 func adviseStale(err error) error {
-	return fmt.Errorf("%w; with stale=true the backup has what this member has applied", err)
+	return fmt.Errorf("%w; with stale=true (raftctl backup --stale) the backup has what this member has applied", err)
 }
 
 // body streams a response body, and records whether anything was written.
