@@ -62,7 +62,7 @@ type Configuration struct {
 	Unconfirmed []PeerID `json:",omitempty"`
 	// Life is a random ID that the group gets when it is bootstrapped. A group that is bootstrapped again, or imported
 	// from a backup, gets a different ID, and the members of the two groups reject each other. Life is 0 if the group
-	// has had no leader yet, or if some members run a release that does not understand it.
+	// has had no leader yet, or if it speaks another library's protocol. The data of an early release may lack it too.
 	Life uint64
 	// Recovery identifies the entry with which an operator last replaced the members by force, after a loss of quorum
 	// (see node.Node.ResetPeers). It is zero if that never happened. Members that were excluded then can be recognized

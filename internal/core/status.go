@@ -161,8 +161,7 @@ type PeerStatus struct {
 
 	// Witness is the log size and limit that the peer last reported. It is zero unless the peer is a witness.
 	Witness message.WitnessLog
-	// Misfit is set if the peer and the configuration disagree on whether it is a witness, or if its release is too old
-	// for the group's witness. Hindrance says which.
+	// Misfit is set if the peer and the configuration disagree on whether it is a witness.
 	Misfit bool
 	// Contradicts is set if the peer has committed entries that a forced recovery has dropped.
 	Contradicts bool

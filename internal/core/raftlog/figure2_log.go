@@ -57,7 +57,7 @@ type Options struct {
 	Damaged       raft.SnapshotMeta
 	// StoresGaps is set if both the protocol and the store can append a gap.
 	StoresGaps bool
-	// IgnoresLives makes the log behave like a release that has no life IDs.
+	// IgnoresLives is set if the group speaks another library's protocol, which has no life IDs.
 	IgnoresLives bool
 }
 

@@ -187,3 +187,9 @@ func (o *Options) shortSchema() string {
 func (o *Options) hangTimeout() time.Duration {
 	return cmp.Or(o.HangTimeout, trialwatch.DefaultHangTimeout)
 }
+
+// forwardOnly reports whether the program has supplied a log store that can't rewind.
+func (o *Options) forwardOnly() bool {
+	s, ok := o.Store.(logmanager.RewindingStore)
+	return o.Store != nil && !(ok && s.CanRewind())
+}

@@ -123,8 +123,7 @@ func (r *Replica) ping(ctx context.Context, id raft.PeerID) bool {
 	if !isMember || !ok {
 		return false
 	}
-	// Any reply will do, also the error of a release that lacks this operation. No caller has waited for so long, so the request
-	// costs its receiver nothing.
+	// Any reply will do. No caller has waited for so long, so the request costs its receiver nothing.
 	r.Requests.AskEach(ctx, []raft.Peer{p}, &member.AdminRequest{Op: member.OpFindCaller, Patience: math.MaxInt64})
 	return ctx.Err() == nil && r.Running()
 }
