@@ -31,12 +31,12 @@ import { headcount, join, majority, sayOf } from "./parts.js";
  * @typedef {object} View
  * @property {Member[]} members
  * @property {string} self the member that has answered, or "" if a program watches all members
- * @property {string} leader "" unless a leader is up
+ * @property {string} leader "" if no leader is known, or if it is down
  * @property {number} term
  * @property {any[]} configuration the members, as /status lists them
  * @property {any} health the leader's verdict on the whole group, if the leader has answered
  * @property {Map<string, string>} findings the texts about the whole group
- * @property {boolean} readFailed the member has tried a linearizable read, and got no answer in time
+ * @property {"worked" | "failed" | ""} read the outcome of the member's linearizable read, or "" if it has tried none
  * @property {number} committed
  * @property {number} newest the end of the longest log
  * @property {number} delay the time of a read or an increment in milliseconds, or NaN
@@ -123,10 +123,10 @@ export function understand(body, before, triedRead) {
   });
   const self = members.find(m => m.id === body.id);
   return {
-    members, configuration, health, self: self?.id ?? "", findings: about(undefined, health),
-    leader: members.find(m => m.id === best.leader && m.state === "up")?.id ?? "",
+    members, configuration, health, self: self?.id ?? "", findings: about(undefined, best.health),
+    leader: members.some(m => m.id === best.leader && m.state === "down") ? "" : best.leader ?? "",
     term: best.term, group: best.group, sleeping: best.sleeping, autopilot: best.autopilot, load: body.load,
-    readFailed: Boolean(triedRead && self && !self.witness && !body.read_time), // a witness serves no reads
+    read: !triedRead || !self || self.witness ? "" : body.read_time ? "worked" : "failed", // a witness serves no reads
     committed: Math.max(0, ...reports.map(r => r.log.committed)),
     newest: Math.max(1, ...members.map(m => m.durable ?? 0)),
     delay: (body.load ? body.load.median_ms : millis(best.read_time)) || NaN,
@@ -168,9 +168,10 @@ export const named = (m, role) => (!m.witness ? role : /^(voter|follower)$/.test
  */
 export function countVoters(members) {
   const voters = members.filter(m => m.kind === "voter");
-  return headcount(voters.filter(m => m.state === "up").length, voters.length,
+  const count = headcount(voters.filter(m => m.state === "up").length, voters.length,
     voters.some(m => m.state === "unknown") ? ["is known to run", "are known to run"]
       : voters.some(m => m.why === "cut off") ? ["runs and is connected", "run and are connected"] : undefined);
+  return members.some(m => m.kind === "leaving voter") ? `${count}, as well as a majority of the former voters` : count;
 }
 
 /**
@@ -178,7 +179,7 @@ export function countVoters(members) {
  * @param {View} view
  * @returns {import("./knowledge.js").Verdict}
  */
-export function judge({ members: all, self, leader, health, readFailed }) {
+export function judge({ members: all, self, leader, health, findings, read }) {
   const members = all.filter(m => m.kind !== "not a member"), voters = members.filter(m => m.kind === "voter");
   const those = (/** @type {(m: Member) => unknown} */ fits) => members.filter(fits).map(m => m.id);
   const up = voters.filter(m => m.state === "up").length, unknown = voters.filter(m => m.state === "unknown").length;
@@ -191,21 +192,36 @@ export function judge({ members: all, self, leader, health, readFailed }) {
   /** @type {(why: string, ...more: string[]) => import("./knowledge.js").Verdict} */
   const unsure = (why, ...more) =>
     ({ writes: "unknown", tab: "unknown", headline: join(`It is not known whether the group can write: ${why}.`, ...more) });
+  /** @type {(why: string) => import("./knowledge.js").Verdict} */
+  const outside = why => ({ writes: "no", tab: "no group", headline: `${self} can't write: ${why}.` });
+  const has = (/** @type {string} */ kind) => own?.findings.has(kind);
 
-  if (own?.kind === "not a member") return { writes: "no", tab: "no group", headline: `${self} can't write: it is not a member of a group.` };
+  if (has("removed")) return outside("it was removed from the group");
+  if (own?.kind === "not a member") return outside("it is not a member of a group");
   if (!voters.length) return unsure("no member answers");
-  if (up + unknown < needed) {
+  // A follower's read has reached a quorum through the leader, even if the follower itself can't reach those voters.
+  const provesQuorum = leader && !health && read === "worked";
+  if (up + unknown < needed && !provesQuorum) {
     // One member can't tell the loss of the others from the loss of its own network.
     return no(running, own?.state === "up" ? `${down.slice(0, -1)}, or ${self} is cut off.` : down);
   }
   if (own?.state === "down") return unsure(`${self} has ${own.why}`);
-  if (!leader) return no(self ? `${self} knows no leader` : "it has no leader", `${running}.`, down);
+  if (!leader) {
+    // The voters may have a leader that does not talk to this member.
+    const verdict = own?.kind === "learner" || has("mismatched") ? unsure : no;
+    return verdict(self ? `${self} knows no leader` : "it has no leader", `${running}.`, down);
+  }
   if (members.some(m => m.id === leader && m.witness)) return no(`the witness ${leader} leads until a full voter is up to date`, down);
   if (health && !health.can_commit) return no(`${leader} leads, but commits nothing`, `${running}.`, down);
-  if (readFailed) return unsure("a read got no answer in time", `${leader} was the last to lead.`, down);
+  if (has("witness-full")) return no(`the log of the witness ${self} has reached its limit`, down);
+  // The members store the same data, so their disks often fill together. Only the leader knows about the others.
+  if (has("disk-full") && !health) return unsure(`${self} has no room for writes`, `${leader} leads.`, down);
+  if (has("diverged")) return unsure(`${self} has diverged, and refuses writes`, `${leader} leads.`, down);
+  if (read === "failed") return unsure("a read got no answer in time", `${leader} was the last to lead.`, down);
 
-  const troubled = sayOf(those(m => m.state !== "down" && m.troubled), "has a problem", "have a problem");
-  const tab = join(down && "degraded ·", `${leader} leads`);
+  const troubled = join(sayOf(those(m => m.state !== "down" && m.troubled), "has a problem", "have a problem"),
+    findings.has("diverged") && "The members' states differ.");
+  const tab = join((down || troubled) && "degraded ·", `${leader} leads`);
   if (!health) {
     return { writes: "yes", tab, headline: join(`The group can write, as far as ${self || "its followers"} can tell.`,
       `${leader} leads.`, down, troubled, "Only the leader's page shows how the others are.") };

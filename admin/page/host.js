@@ -22,13 +22,16 @@ async function countVotersOfOne({ problems }) {
   return status?.members.length ? `In ${group}, ${countVoters(understand(status, undefined, false).members)}.` : "";
 }
 
+/** A follower with one of these problems counts only as degraded, although writes on it may fail. */
+const mayRefuseWrites = ["disk-full", "witness-full", "diverged"];
+
 /**
  * judge says first whether the groups can write.
- * @param {{groups: Record<string, number>, can_commit: boolean}} health
+ * @param {{groups: Record<string, number>, can_commit: boolean, problems?: any[]}} health
  * @param {string} voters the result of countVotersOfOne
  * @returns {import("./knowledge.js").Verdict}
  */
-function judge({ groups: states, can_commit: canCommit }, voters) {
+function judge({ groups: states, can_commit: canCommit, problems }, voters) {
   if (host.fault) return { writes: "no", tab: "failed", headline: `No group can write here: this process has failed: ${host.fault}` };
   const all = Object.values(states).reduce((a, b) => a + b), writable = states.ok + states.degraded;
   if (all === 0) return { writes: "unknown", headline: "This process has no groups." };
@@ -38,6 +41,11 @@ function judge({ groups: states, can_commit: canCommit }, voters) {
     say(states.unconfirmed, "was not seen to work yet", "were not seen to work yet"));
   if (states.unavailable) {
     return { writes: "no", tab: "can't write", headline: join(`${number(states.unavailable)} of ${count(all)} can't write here.`, voters, troubles) };
+  }
+  const own = problems?.find(f => f.member === host.id && mayRefuseWrites.includes(f.kind));
+  if (own) {
+    return { writes: "unknown", tab: "degraded",
+      headline: join(`Writes may fail here: ${host.id} has the problem ${own.kind} in ${count(own.groups)}.`, troubles) };
   }
   if (writable < all) {
     return { writes: "unknown", tab: "degraded", headline: join(`${number(writable)} of ${count(all)} can write here.`, troubles) };
