@@ -14,7 +14,6 @@ import { showUsage } from "./usage.js";
 
 // The page times no reads of a Host's group, because they would wake the group, and keep it awake.
 const timesReads = hosted === null;
-$("delays").parentElement.hidden = !timesReads;
 
 /**
  * showLoad shows what the clients of the demo saw.
@@ -72,6 +71,7 @@ keepAsking(async () => {
   introduce({ title, source: view.self || "The page's server" });
   announce(verdict);
   $("group").hidden = false;
+  $("delays").parentElement.hidden = !timesReads || view.members.some(m => m.id === view.self && m.witness);
   showWaysOut(view.self);
   showNotes(view);
   showLoad(view.load, verdict.writes === "yes");
