@@ -6,7 +6,7 @@ var programScripted = []mutant{
 		{" && maps.Equal(a.Labels, b.Labels)", " && (true || maps.Equal(a.Labels, b.Labels))"}}},
 	{"the version rises without a member that is down",
 		"internal/core/metadata/version.go", [][2]string{
-			{"if r == nil {\n\t\t\treturn false", "if r == nil {\n\t\t\tcontinue"}}},
+			{"lowest = 0\n\t\t\tbreak", "continue"}}},
 	{"a follower forwards a command of any version", "internal/core/forwarding.go", [][2]string{
 		{"c.admitVersion(p.Version)", "c.admitVersion(0)"}}},
 	{"a voter of any version is added", "internal/core/member_metadata.go", [][2]string{

@@ -53,7 +53,6 @@ type Options struct {
 	ArchivesByDefault bool
 
 	Version        uint32
-	LeastVersion   uint32
 	Labels         map[string]string
 	VerifyInterval time.Duration
 	Schema         string // describes the commands that the state machine can apply, see core.Options
