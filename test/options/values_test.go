@@ -222,8 +222,8 @@ func TestEveryOptionOfATransportHasValues(t *testing.T) {
 		require.NoError(t, err)
 		for _, d := range file.Decls {
 			f, ok := d.(*ast.FuncDecl)
-			// WithOpenHealth concerns only the clients of the health service.
-			if !ok || !strings.HasPrefix(f.Name.Name, "With") || f.Name.Name == "WithOpenHealth" {
+			// WithOpenHealth concerns only the clients of the health service, and WithPlaintext only whether Listen succeeds.
+			if !ok || !strings.HasPrefix(f.Name.Name, "With") || f.Name.Name == "WithOpenHealth" || f.Name.Name == "WithPlaintext" {
 				continue
 			}
 			if params := f.Type.Params.List; len(params) == 0 || slices.ContainsFunc(params, isNumberOrSwitch) {
