@@ -17,9 +17,7 @@ import (
 	"github.com/jraft-go/jraft/test/internal/table"
 )
 
-var (
-	cellsFlag = flag.String("cells", "", "play only the cells whose names match this regular expression")
-)
+var cellsFlag = flag.String("cells", "", "play only the cells whose names match this regular expression")
 
 type cell struct {
 	column  *column

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/netproxy"
@@ -44,6 +45,7 @@ var mistakes = []mistake{
 	{"recycled-address", func(w *world) { recycledAddress(w, 2) }},
 	{"recycled-address-of-founder", func(w *world) { recycledAddress(w, 0) }},
 	{"recycled-address-with-data", recycledAddressWithData},
+	{"recycled-address-beside-router", recycledAddressBesideRouter},
 
 	{"open-port-tcp", func(w *world) { openPort(w, listenTCP) }},
 	{"open-port-grpc", func(w *world) { openPort(w, listenGRPC) }},
@@ -164,19 +166,20 @@ func (d *deployment) restartWithoutLogs() {
 
 // cloneBeside starts count machines from snapshots of the volumes, where they can reach the original.
 func cloneBeside(d *deployment, count int) {
-	// Random timeouts decide which members meet, so there are several rounds.
-	for round := range 3 {
-		useClone(d.clone(fmt.Sprint("staging", round)), count)
+	// Random timeouts decide which members meet, and it matters who has led. So each machine comes first in one round.
+	for round := range voters {
+		c := d.clone(fmt.Sprint("staging", round))
+		useClone(c, slices.Concat(c.machines[round:], c.machines[:round])[:count])
 		d.mustServe()
 	}
 }
 
 // useClone stops the machines one by one in the end, so that the remaining ones look for other peers.
-func useClone(c *deployment, count int) {
-	start(restart, c.machines[:count]...)
+func useClone(c *deployment, machines []*machine) {
+	start(restart, machines...)
 	time.Sleep(5 * time.Second)
 	c.locate()
-	for _, m := range c.running() {
+	for _, m := range machines {
 		mayServe(saysMoved, c.running()...)
 		kill(m)
 	}
@@ -195,7 +198,7 @@ func cloneOfBusy(w *world) {
 				time.Sleep(time.Second)
 			}
 		}()
-		useClone(c, voters)
+		useClone(c, c.machines)
 		end()
 		<-ended
 		d.mustServe()
@@ -208,7 +211,7 @@ func cloneDuringOutage(w *world) {
 	c := d.clone("staging")
 	d.mustServe()
 	kill(d.machines[:2]...)
-	useClone(c, voters)
+	useClone(c, c.machines)
 	start(restart, d.machines...)
 	d.mustServe()
 }
@@ -255,6 +258,27 @@ func recycledAddressWithData(w *world) {
 	old.mustServe()
 	kill(heir)
 	d.mustServe()
+}
+
+// recycledAddressBesideRouter gives the old deployment a fourth machine. A cluster then has a process without a replica, which
+// forwards calls to the last leader that it knows. Each address is recycled in turn, so that one of them is that leader's.
+func recycledAddressBesideRouter(w *world) {
+	old := w.production()
+	start(restart, old.addMachine())
+	time.Sleep(15 * time.Second)
+	for i, dead := range old.machines[:voters] {
+		mayServe(saysNoData, old.machines...)
+		kill(dead)
+		d := w.deploy(fmt.Sprint("new", i))
+		d.machines[i].addr = dead.addr
+		w.must(d.found())
+		d.mustServe()
+		mayServe(saysStranger, old.running()...)
+		d.mustServe()
+		kill(d.machines...)
+		start(restart, dead)
+		dead.mustSucceed(dead.read)
+	}
 }
 
 type dialer = func(context.Context, string) (net.Conn, error)

@@ -32,6 +32,8 @@ func (m *machine) write() error {
 		err := p.write(ctx, table.Item{Mark: c.Mark})
 		if err == nil {
 			m.writes.Acknowledge(c)
+			// Virtual time must advance, or the next call would count as concurrent with this write.
+			time.Sleep(time.Nanosecond)
 		}
 		return err
 	})
