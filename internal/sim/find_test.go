@@ -35,7 +35,7 @@ const (
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
 		nodeMutants, nameMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		coreTestMutants, nodeTestMutants)
+		carelessMutants(), coreTestMutants, nodeTestMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -69,6 +69,7 @@ func TestMutants(t *testing.T) {
 	})
 	t.Run("tests of the core", func(t *testing.T) { failSeeded(t, list, coreTestMutants, "../core", coreTests) })
 	t.Run("tests of node", func(t *testing.T) { failSeeded(t, list, nodeTestMutants, "../../node", nodeTests) })
+	t.Run("tests of the careless operator", func(t *testing.T) { failCareless(t, list) })
 	t.Run("nodes with wrong names", func(t *testing.T) { failSeeded(t, list, nameMutants, "../net/mesh", "NamesUnderFaults") })
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnder") })
 	for _, machine := range []string{"plain", "durable"} {
