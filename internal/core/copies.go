@@ -83,7 +83,9 @@ func (c *Core) statedAddr() string {
 func (c *Core) givenAddr(id raft.PeerID) string {
 	self, isListed := c.o.Peers.Peer(c.o.ID)
 	inUse, _ := c.Address(c.o.ID)
-	isOutdated := c.o.AddrIsExact || (isListed && self.Addr != c.o.Addr && inUse == c.o.Addr)
+	// Without another sign of a move, the list may just have another name for this member's address.
+	mayHaveMoved := c.o.Peers.Origin == c.configuration().Origin || c.hasUnconfirmed()
+	isOutdated := c.o.AddrIsExact || (mayHaveMoved && isListed && self.Addr != c.o.Addr && inUse == c.o.Addr)
 	if isOutdated && c.log.Founded() {
 		return ""
 	}
@@ -94,11 +96,19 @@ func (c *Core) givenAddr(id raft.PeerID) string {
 // unconfirmedAddr returns a member's stored address if that is unconfirmed, and otherwise "".
 func (c *Core) unconfirmedAddr(id raft.PeerID) string {
 	conf := c.configuration()
-	if !c.hasUnconfirmed() || (len(conf.Unconfirmed) > 0 && !slices.Contains(conf.Unconfirmed, id)) {
+	if !c.hasUnconfirmed() || (len(conf.Unconfirmed) > 0 && !slices.Contains(conf.Unconfirmed, id) && !c.hasMovedAgain()) {
 		return ""
 	}
 	stored, _ := conf.Peer(id)
 	return stored.Addr
+}
+
+// hasMovedAgain reports whether this member has left an address that the configuration does not list as unconfirmed. The list
+// then dates from an earlier move, and the addresses that it omits may be the original's too.
+func (c *Core) hasMovedAgain() bool {
+	conf := c.configuration()
+	self, _ := conf.Peer(c.o.ID)
+	return c.move.from != "" && self.Addr == c.move.from && !slices.Contains(conf.Unconfirmed, c.o.ID)
 }
 
 // hasUnconfirmed reports whether the rule applies to this member.

@@ -117,3 +117,30 @@ func TestCopyBelievesItsHintsOverAPeerThatHasNoneYet(t *testing.T) {
 	_, isKnown := a.Address("c")
 	require.False(t, isKnown)
 }
+
+func TestUnmovedMemberFindsAPeerAlthoughItsPeersHaveAnotherNameForItself(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b := c.elect("a"), c.member("b")
+	b.crash()
+	a.propose("only a can lead")
+	c.settle()
+	c.member("c").crash()
+
+	peers := []raft.Peer{{ID: "a", Addr: "name-of-a:1"}, {ID: "b", Addr: "new-b:1"}}
+	a.adjust = func(o *Options) { o.Addr, o.Peers = a.addr, message.WithOrigin(raft.Configuration{Voters: peers}) }
+	a.restart()
+	b.restartAt("new-b:1", peersOf("a")...)
+
+	c.commits("x", a, b)
+}
+
+func TestCopyOfAGroupThatListsUnconfirmedAddressesAvoidsTheOthersToo(t *testing.T) {
+	c, a, b := newMovedMajority(t)
+	c.leaderOf(a, b).must(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: "a", Addr: a.addr}, {ID: "b", Addr: b.addr}}})
+	c.commits("y", a, b)
+
+	a.restartAt("copy-a:1", raft.Peer{ID: "b", Addr: "copy-b:1"})
+
+	addr, _ := a.Address("b")
+	require.Equal(t, "copy-b:1", addr)
+}
