@@ -96,3 +96,16 @@ func TestShortGapBetweenLeadersIsNoLossOfTheLeader(t *testing.T) {
 		require.Equal(t, 3*time.Second, l.env.Now())
 	})
 }
+
+func TestMemberSaysThatItAvoidsAStoredAddress(t *testing.T) {
+	l := newLatest(Options{})
+	v := l.Load()
+	v.Avoided = v.Configuration.Voters[1:]
+	v.DialedInstead = map[raft.PeerID]string{"n2": "outdated:1", "n3": ""}
+
+	require.Regexp(t, `n2 at outdated:1 [^(]+\(the log has n2:1, but the stored address is not dialed`, l.WhyNoLeader(v))
+
+	// A learner reports the addresses too.
+	v.Configuration.Voters = v.Avoided
+	require.Contains(t, l.WhyNoLeader(v), "n3 at n3:1 can't be reached (the stored address is not dialed")
+}
