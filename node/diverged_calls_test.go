@@ -99,7 +99,8 @@ func TestOperatorCanRepairThroughADivergedMember(t *testing.T) {
 
 		require.NoError(t, odd.Restore(t.Context(), bytes.NewReader(f.backup(f.nodes["n2"]))))
 
-		require.Len(t, f.verify(odd).Agreed, 3)
+		time.Sleep(3 * time.Second)
+		require.Len(t, f.configuration("n1").Verification.Agreed, 3, "nobody has called Verify")
 		f.put("n1", "more")
 		require.Equal(t, []string{"old", "more"}, f.converge())
 	})
@@ -123,7 +124,8 @@ func TestDivergedLeaderDoesNoWorkUntilItIsRepaired(t *testing.T) {
 		f.put("n2", "its log is sound")
 
 		require.NoError(t, sound.Restore(t.Context(), bytes.NewReader(f.backup(sound))))
-		f.verify(sound)
+		time.Sleep(3 * time.Second)
+		require.Empty(t, f.configuration("n1").Verification.Diverged, "nobody has called Verify")
 		require.NoError(t, (<-work).Err())
 	})
 }

@@ -24,7 +24,7 @@ import (
 // reply. Reads may cause many heartbeats, so reports are rate-limited.
 func (c *Core) report(round uint64) {
 	conf := c.configuration()
-	c.metadata.RequestRecheck(conf, c.log.Applied(), c.wasCurrent && !c.log.NeedsReplay() && !c.o.Witness)
+	c.requestRecheck()
 	schema := c.schemaNews()
 	if c.now >= c.reportAt && (c.metadata.HasNews(conf) || schema != "") && !c.o.Foreign {
 		c.reportAt = c.now + c.times.report
@@ -366,6 +366,21 @@ func (c *Core) VerifyAfter(now time.Duration, i raft.Index) {
 	c.metadata.VerifyAfter(i)
 }
 
+// requestRecheck requests a comparison if this member has a new state, and did not pass the last comparison.
+func (c *Core) requestRecheck() {
+	c.metadata.RequestRecheck(c.configuration(), c.log.Applied(), c.wasCurrent && !c.log.NeedsReplay() && !c.o.Witness)
+}
+
+// noteRestore records that the state is about to be replaced, if e is the last chunk of a backup.
+func (c *Core) noteRestore(e *raft.Entry) {
+	if e.Kind != raft.EntryRestore {
+		return
+	}
+	if chunk, err := message.DecodeRestoreChunk(e.Data); err == nil && chunk.Last {
+		c.metadata.StateReplaced(e.Index)
+	}
+}
+
 // DeferComparisons sets whether this member postpones asking the group to compare state machine hashes. It still
 // answers others' requests.
 func (c *Core) DeferComparisons(now time.Duration, waits bool) {
@@ -409,7 +424,7 @@ func (c *Core) verificationDue() bool {
 // A peer that needs a snapshot waits for another leader. One is always possible: a majority stores the committed
 // entries, and only a minority can be marked as diverged.
 //
-// The configuration stores that mark, so it survives restarts. Once it is cleared, the member takes a new snapshot,
+// The configuration stores that mark, so it survives restarts and the member's removal. Once it is cleared, the member takes a new snapshot,
 // because older ones may be wrong.
 
 // noSnapshot is an index that no snapshot covers.

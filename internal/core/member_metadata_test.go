@@ -72,9 +72,10 @@ func TestDivergenceWithdrawsAnOfferedSnapshot(t *testing.T) {
 	require.Equal(t, hinderedByDivergence, a.Status().Peers[1].Hindrance)
 
 	a.name()
+	cleared := a.configuration().Index
 	c.pass(5 * testElection)
 	require.NotEmpty(t, offered)
-	require.Equal(t, a.configuration().Index, offered[0], "not the one from before the finding ended")
+	require.Equal(t, cleared, offered[0], "not the one from before the finding ended")
 }
 
 func TestDivergedLeaderOffersNoStateToAMemberThatLacksIt(t *testing.T) {

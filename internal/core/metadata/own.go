@@ -32,12 +32,14 @@ type Own struct {
 	digestedAt time.Duration
 	// wantedAfter, if nonzero, requests a comparison of all members' state machines at a higher log index.
 	wantedAfter raft.Index
+	// replacedAt is the log index of the latest backup or snapshot that replaces the member's state.
+	replacedAt raft.Index
 	// waits is set while the member postpones its requests to compare the members' states.
 	waits bool
 	// recheckRequested keeps [Own.RequestRecheck] from repeating its request.
 	recheckRequested bool
 	// flagged is true if the configuration listed this member's state machine as diverged or disputed at the last
-	// heartbeat.
+	// call of [Own.RequestRecheck].
 	flagged bool
 }
 
@@ -119,10 +121,14 @@ func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
+// StateReplaced records that a backup or a snapshot replaces the member's state when the given index is applied.
+func (o *Own) StateReplaced(at raft.Index) { o.replacedAt, o.recheckRequested = at, false }
+
 // RequestRecheck requests a new comparison of the members' state machines, unless this member passed the last one.
 //
-// It does so once after each start, because the state may have been rebuilt. It does so again if the member drops off
-// the list of diverged members, because removing and re-adding a member causes that without repairing anything.
+// It does so once for each new state: after a start, and after [Own.StateReplaced]. It does so again if the member's
+// finding ends without a comparison. A removal causes that for a disputed member, and under a leader of release 15 also
+// for a diverged one.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)
@@ -130,7 +136,7 @@ func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caugh
 		o.recheckRequested = false
 	}
 	o.flagged = named
-	if o.recheckRequested || !caughtUp || applied < conf.Index {
+	if o.recheckRequested || !caughtUp || applied < max(conf.Index, o.replacedAt) {
 		return
 	}
 	_, member := conf.Peer(id)
