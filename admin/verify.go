@@ -10,11 +10,12 @@ import (
 )
 
 func verificationOf(v *raft.Verification, members []raft.Peer) *adminjson.Verification {
-	out := &adminjson.Verification{
-		Index: v.Index, Agreed: v.Agreed, Diverged: v.Diverged, Disputed: v.Disputed,
-	}
+	out := &adminjson.Verification{Index: v.Index, Agreed: v.Agreed, Disputed: v.Disputed}
 	listed := slices.Concat(v.Agreed, v.Diverged, v.Disputed)
 	for _, p := range members {
+		if slices.Contains(v.Diverged, p.ID) {
+			out.Diverged = append(out.Diverged, p.ID)
+		}
 		if !slices.Contains(listed, p.ID) && p.Priority != raft.Witness {
 			out.Unchecked = append(out.Unchecked, p.ID)
 		}

@@ -36,5 +36,11 @@ func TestDivergedStateDoesNotLeaveItsHost(t *testing.T) {
 		_, err = r.boxes[0].options.Transport.Call(t.Context(), r.peers[2].Addr,
 			&transport.Request{Group: "g", From: "h0", To: "h2", Kind: transport.SnapshotRequest})
 		require.ErrorContains(t, err, raft.ErrDiverged.Error(), "a chunk of a snapshot")
+
+		for _, change := range []Change{Remove("h2"), Add(r.peers[2])} {
+			_, err = r.boxes[0].node("g").ChangePeers(r.within(time.Minute), change)
+			require.NoError(t, err)
+			require.ErrorIs(t, odd.node("g").replica.Latest.CheckSound(), raft.ErrDiverged)
+		}
 	}, onRealDisk)
 }

@@ -136,8 +136,8 @@ func TestMemberThatCannotBeComparedIsLeftOut(t *testing.T) {
 	})
 }
 
-// A removal drops the notes about a member, and an autopilot adds it again at once.
-func TestDivergedMemberIsNamedAgainWhenItReturns(t *testing.T) {
+// An autopilot adds a removed member again at once.
+func TestDivergedMemberIsStillNamedWhenItReturns(t *testing.T) {
 	slow.Test(t)
 	for _, restarts := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestDivergedMemberIsNamedAgainWhenItReturns(t *testing.T) {
 				v := leader.Status().Configuration.Verification
 				require.Equal(t, []raft.PeerID{id}, v.Diverged)
 				time.Sleep(5 * time.Second)
-				require.Equal(t, v, leader.Status().Configuration.Verification, "it asks once")
+				require.Equal(t, v, leader.Status().Configuration.Verification, "it does not keep asking")
 			})
 		})
 	}

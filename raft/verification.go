@@ -14,6 +14,9 @@ type Verification struct {
 	// Diverged lists the members whose state differs from the majority's. They count as [NeverLeader], send no
 	// snapshots, and refuse to take backups. They stay in the list until a later comparison finds that they agree with
 	// a majority of voters that have not diverged, or that all voters agree.
+	//
+	// A removal repairs nothing, so in a [Configuration] the list also has former members. The result of
+	// node.Node.Verify omits them.
 	Diverged []PeerID
 	// Disputed lists the members whose states differ while no state has a majority. The group can't tell which of them
 	// is right. They stay in the list until they are compared with a majority.

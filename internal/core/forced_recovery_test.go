@@ -399,14 +399,15 @@ func TestResetKeepsDifferencesBetweenTheNewVoters(t *testing.T) {
 		before, after raft.Verification
 	}{
 		"another voter has diverged": {ids{"a", "b"}, raft.Verification{Agreed: ids{"a", "d", "e"}, Diverged: ids{"b", "c"}},
-			raft.Verification{Index: 1, Agreed: ids{"a"}, Diverged: ids{"b"}}},
-		"the recovered member has diverged": {ids{"a", "b"}, raft.Verification{Agreed: ids{"b", "d", "e"}, Diverged: ids{"a"}},
+			raft.Verification{Index: 1, Agreed: ids{"a"}, Diverged: ids{"b", "c"}}},
+		"the recovered member has diverged": {ids{"a", "b"}, raft.Verification{Agreed: ids{"b", "d", "e"}, Diverged: ids{"a", "c"}},
 			raft.Verification{Index: 1, Disputed: ids{"b", "a"}}},
 		"both are disputed": {ids{"a", "b"}, raft.Verification{Disputed: ids{"a", "b", "c"}},
 			raft.Verification{Index: 1, Disputed: ids{"a", "b"}}},
 		"the only voter has diverged": {voters: ids{"a"}, before: raft.Verification{Agreed: ids{"b", "d", "e"}, Diverged: ids{"a"}}},
 		"the only voter is disputed":  {voters: ids{"a"}, before: raft.Verification{Disputed: ids{"a", "b"}}},
-		"a lost voter has diverged":   {voters: ids{"a", "b"}, before: raft.Verification{Agreed: ids{"a", "b", "e"}, Diverged: ids{"c"}}},
+		"a lost voter has diverged": {ids{"a", "b"}, raft.Verification{Agreed: ids{"a", "b", "e"}, Diverged: ids{"c"}},
+			raft.Verification{Index: 1, Agreed: ids{"a", "b"}, Diverged: ids{"c"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "a", "b", "c", "d", "e")

@@ -138,8 +138,12 @@ func SameVoters(a, b *raft.Configuration) bool {
 	return true
 }
 
+// maxFormerDiverged limits how many removed members a configuration lists as diverged. Most never return, so the list
+// would otherwise outgrow what decoders accept.
+const maxFormerDiverged = 32
+
 // CopyMetadata copies the fields Version, Descriptions, Schemas and Verification from the old configuration to the new
-// one. It omits the data of removed members.
+// one. It omits the data of removed members, except that they stay listed as diverged, because a removal repairs no state.
 func CopyMetadata(next, before *raft.Configuration) {
 	gone := func(id raft.PeerID) bool {
 		_, member := next.Peer(id)
@@ -147,9 +151,22 @@ func CopyMetadata(next, before *raft.Configuration) {
 	}
 	earlier := before.Clone()
 	v := &earlier.Verification
-	for _, list := range [...]*[]raft.PeerID{&v.Agreed, &v.Diverged, &v.Disputed} {
+	for _, list := range [...]*[]raft.PeerID{&v.Agreed, &v.Disputed} {
 		*list = slices.DeleteFunc(*list, gone)
 	}
+	var members, former []raft.PeerID
+	for _, id := range v.Diverged {
+		switch {
+		case next.IsWitness(id):
+			// The member has returned without a state, so no comparison could clear it.
+		case !gone(id):
+			members = append(members, id)
+		case len(former) < maxFormerDiverged:
+			former = append(former, id)
+		}
+	}
+	// This order puts the members that were removed longest ago at the end, where they are dropped first.
+	v.Diverged = append(members, former...)
 	next.Version, next.Verification = earlier.Version, *v
 	next.Descriptions = slices.DeleteFunc(earlier.Descriptions,
 		func(d raft.Description) bool { return gone(d.ID) })
@@ -162,8 +179,18 @@ func CopyMetadata(next, before *raft.Configuration) {
 	}
 }
 
+// DivergedMembers returns the entries of Verification.Diverged that are members of conf.
+func DivergedMembers(conf *raft.Configuration) (ids []raft.PeerID) {
+	for _, id := range conf.Verification.Diverged {
+		if _, member := conf.Peer(id); member {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // VerificationAfterRecovery returns what remains of the last comparison of the states after a forced recovery on the
-// given member. A recovery changes no state, so the new voters whose states differ must still be reported.
+// given member. A recovery changes no state, so the states that differ must still be reported.
 //
 // The recovered member never stays diverged, because the operator has chosen it to lead and to send snapshots. If it has
 // diverged, the compared voters become disputed, unless it is the only one.
@@ -172,7 +199,7 @@ func VerificationAfterRecovery(before *raft.Configuration, voters []raft.Peer, r
 	CopyMetadata(&next, before)
 	v := next.Verification
 	if slices.Contains(v.Diverged, recovered) {
-		v = raft.Verification{Index: v.Index, Disputed: slices.Concat(v.Agreed, v.Diverged, v.Disputed)}
+		v = raft.Verification{Index: v.Index, Disputed: slices.Concat(v.Agreed, DivergedMembers(&next), v.Disputed)}
 	}
 	if len(v.Disputed) < 2 {
 		v.Disputed = nil

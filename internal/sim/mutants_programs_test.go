@@ -30,6 +30,8 @@ var programScripted = []mutant{
 			{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
 	{"a diverged member is cleared while it is down", "internal/core/metadata/compare.go", [][2]string{
 		{"outvoted || slices.Contains(before.Diverged, p.ID)", "outvoted"}}},
+	{"a diverged member is cleared by its removal", "internal/message/configuration.go", [][2]string{
+		{"len(former) < maxFormerDiverged", "false"}}},
 	{"a diverged member goes on leading", "internal/core/priorities.go", [][2]string{
 		{"return raft.NeverLeader", "return p.Priority"}}},
 }

@@ -41,7 +41,7 @@ func playSomeSeeds(t *testing.T, usual int, play func(mistakes.Env) map[string]i
 
 func TestScenarioDivergedStateStaysWhereItIs(t *testing.T) {
 	slow.Test(t)
-	playSeeds(t, mistakes.RunDiverged, "the odd member restarts",
+	playSeeds(t, mistakes.RunDiverged, "the odd member restarts", "the odd member is removed and added again",
 		"the copies are compared among themselves")
 }
 

@@ -96,6 +96,12 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 			v.Disputed = append(v.Disputed, p.ID)
 		}
 	}
+	// A former member may return with its wrong state.
+	for _, id := range before.Diverged {
+		if _, member := conf.Peer(id); !member {
+			v.Diverged = append(v.Diverged, id)
+		}
+	}
 	return v
 }
 

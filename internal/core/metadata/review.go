@@ -98,7 +98,7 @@ func MaxBytes(maxEntryBytes int) int {
 	return maxConfigurationBytes
 }
 
-// Trim drops the metadata of former members, and any metadata that makes the configuration exceed maxBytes.
+// Trim drops the metadata that former members no longer need, and any metadata that makes the configuration exceed maxBytes.
 func Trim(next *raft.Configuration, maxBytes int) {
 	message.CopyMetadata(next, next)
 	v := &next.Verification

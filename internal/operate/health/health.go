@@ -174,7 +174,8 @@ func (j *judge) judgeInstall() {
 func (j *judge) judgeStates() {
 	v := &j.Status.Configuration.Verification
 	for _, id := range v.Diverged {
-		if j.Leads || id == j.ID {
+		_, member := j.Status.Configuration.Peer(id)
+		if (j.Leads && member) || id == j.ID {
 			j.problem(id, Diverged, "its state differs from that of the majority: stop it, move its data "+
 				"away, and start it empty")
 		}

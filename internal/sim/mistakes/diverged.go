@@ -21,6 +21,10 @@ func RunDiverged(env Env) map[string]int {
 	w.compareUntil("the odd member is named", func(v *raft.Verification) bool {
 		return slices.Contains(v.Diverged, odd.ID)
 	})
+	if w.draw.Chance(0.5) {
+		w.count("the odd member is removed and added again")
+		w.removeAndAddDiverged(odd)
+	}
 
 	stopAll(behind)
 	w.pass(10 * election)
@@ -62,6 +66,17 @@ func RunDiverged(env Env) map[string]int {
 	w.calm()
 	w.awaitWhole(0)
 	return w.counts
+}
+
+// removeAndAddDiverged checks invariant I72: neither a removal, nor a comparison in the member's absence, ends a finding.
+func (w *world) removeAndAddDiverged(odd *machine) {
+	peers := []raft.Peer{odd.Peer}
+	w.mustChange(message.Edit{Kind: message.EditRemove, Peers: peers})
+	w.compareUntil("the others are compared", func(*raft.Verification) bool { return true })
+	named := w.awaitLeader(0).state.Configuration.Verification.Diverged
+	w.check(slices.Contains(named, odd.ID), compared, "m%d is cleared by its removal", odd.index)
+	w.mustChange(message.Edit{Kind: message.EditAdd, Peers: peers})
+	w.awaitWhole(0)
 }
 
 // newGroupOfMany returns a world with a healthy group of three or five voters.
