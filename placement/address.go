@@ -36,19 +36,27 @@ func (j *job) planned(kind string) func(raft.PeerID) bool {
 func (j *job) storeAddresses(
 	ctx context.Context, g *balance.Group, moved func(raft.PeerID) bool,
 ) (bool, error) {
-	edits := url.Values{}
-	for _, m := range g.Members {
-		// Include other members that have moved, unless their new address is still taken, which would fail the change.
-		also := (slices.Contains(g.Moved, m.ID) || m.Incoming()) && j.processes.Predecessor(g, m.ID) == ""
-		if p := j.processes[m.ID]; p != nil && (p.Addr != m.Addr || slices.Contains(g.Avoided, m.ID)) && (moved(m.ID) || also) {
-			edits.Add("addr", string(m.ID)+"="+p.Addr)
-		}
-	}
-	if len(edits) == 0 {
+	addrs := addressesToStore(j.processes, g, moved)
+	if len(addrs) == 0 {
 		return true, nil
 	}
 	j.phase("changing the address")
-	return false, j.change(ctx, g, edits)
+	return false, j.change(ctx, g, url.Values{"addr": addrs})
+}
+
+// addressesToStore returns the current addresses of g's moved members, each in the form id=address.
+func addressesToStore(processes balance.Cluster, g *balance.Group, moved func(raft.PeerID) bool) (addrs []string) {
+	for _, m := range g.Members {
+		// A member whose stored address is avoided may already work at its new one. It is then not down, and the leader
+		// lists it as moved only after its next search.
+		isAvoided := slices.Contains(g.Avoided, m.ID)
+		// Include other members that have moved, unless their new address is still taken, which would fail the change.
+		also := (isAvoided || slices.Contains(g.Moved, m.ID) || m.Incoming()) && processes.Predecessor(g, m.ID) == ""
+		if p := processes[m.ID]; p != nil && (p.Addr != m.Addr || isAvoided) && (moved(m.ID) || also) {
+			addrs = append(addrs, string(m.ID)+"="+p.Addr)
+		}
+	}
+	return addrs
 }
 
 // locate repairs a group that has no leader because its members' addresses have changed. It sends all replicas the new
