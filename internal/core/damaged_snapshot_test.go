@@ -32,7 +32,7 @@ func lacking(t *testing.T) (c *cluster, a, f *member) {
 // loseSnapshot starts a member whose newest snapshot is damaged, with what its manifest says.
 func (m *member) loseSnapshot() {
 	damaged := m.snap
-	m.snap, m.adjust = raft.SnapshotMeta{}, func(o *Options) { o.Damaged = damaged }
+	m.snap, m.adjust = raft.SnapshotMeta{}, func(o *Options) { o.Damaged = &damaged }
 	m.start()
 }
 
@@ -118,7 +118,7 @@ func TestOnlyVoterWithDamagedSnapshot(t *testing.T) {
 	conf := raft.Configuration{Index: 1, Voters: peersOf("a")}
 	at := func(i raft.Index) raft.LogID { return raft.LogID{Term: 1, Index: i} }
 	o := Options{ID: "a", ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat,
-		Damaged: raft.SnapshotMeta{Last: at(90), Configuration: conf}}
+		Damaged: &raft.SnapshotMeta{Last: at(90), Configuration: conf}}
 	_, err := New(o, 0, logmanager.Stored{HardState: raft.HardState{Term: 1, Incarnation: 1},
 		Base: at(80), Last: at(100), Runs: []logmanager.Run{{First: 81, Term: 1}}},
 		raft.SnapshotMeta{Last: at(50), Configuration: conf})
@@ -317,7 +317,7 @@ func TestStatelessLeaderMakesWayForNeverLeader(t *testing.T) {
 	a.propose("only on a")
 	c.settle()
 	damaged := a.snap
-	a.snap, a.adjust = raft.SnapshotMeta{}, func(o *Options) { o.Damaged = damaged }
+	a.snap, a.adjust = raft.SnapshotMeta{}, func(o *Options) { o.Damaged = &damaged }
 	a.restart()
 	b.start()
 	lagging.start()

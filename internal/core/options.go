@@ -149,8 +149,8 @@ type Options struct {
 	// too, up to 4 * max(TrailingBytes, size of the newest snapshot).
 	KeepSnapshots int
 	// Damaged describes the newest snapshot if that snapshot is unreadable. In that case the caller passes an older
-	// snapshot to [New].
-	Damaged raft.SnapshotMeta
+	// snapshot to [New]. Otherwise Damaged is nil or zero. It is a pointer to keep an idle member small.
+	Damaged *raft.SnapshotMeta
 }
 
 // Timeouts are the fields of [Options] that [Core.SetTimeouts] changes.
@@ -401,3 +401,11 @@ func (b *backoff) scale(wait time.Duration) time.Duration { return wait << b.fai
 
 // never is the deadline of a step that is not scheduled.
 const never = time.Duration(math.MaxInt64)
+
+// damaged returns the snapshot that o.Damaged describes, or zero.
+func (o *Options) damaged() raft.SnapshotMeta {
+	if o.Damaged == nil {
+		return raft.SnapshotMeta{}
+	}
+	return *o.Damaged
+}

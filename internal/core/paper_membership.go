@@ -522,7 +522,7 @@ func (c *Core) isMember() bool {
 
 // wasMember reports whether a configuration that is on disk contains this member.
 func (o *Options) wasMember(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
-	all := []raft.Configuration{usable.Configuration, o.Damaged.Configuration}
+	all := []raft.Configuration{usable.Configuration, o.damaged().Configuration}
 	for i := range s.Configurations {
 		e := &s.Configurations[i]
 		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil {

@@ -211,8 +211,8 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 	// InstallSnapshot.
 	if c.log.TermDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
 		(c.installing.From != from || c.installing.Addr != addr || c.installing.Meta.Last != m.Last) {
-		c.installing, c.installedBytes = Install{From: from, Addr: addr, Meta: *m}, 0
-		install := c.installing
+		c.installing, c.installedBytes = &Install{From: from, Addr: addr, Meta: *m}, 0
+		install := *c.installing
 		c.out.Install = &install
 	}
 	c.send(from, &message.InstallSnapshotReply{
@@ -255,7 +255,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	}
 	from := c.installing.From
 	if c.installing.Meta.Last == meta.Last {
-		c.installing, c.installedBytes = Install{}, 0
+		c.installing, c.installedBytes = noInstall, 0
 	}
 	if !ok {
 		if from != "" && from == c.leader {
@@ -297,7 +297,7 @@ func (c *Core) restoreFrom(meta raft.SnapshotMeta) {
 // abortInstall cancels the snapshot download in progress, if any.
 func (c *Core) abortInstall() {
 	if c.installing.From != "" {
-		c.installing, c.installedBytes = Install{}, 0
+		c.installing, c.installedBytes = noInstall, 0
 		c.out.Install = &Install{}
 	}
 }

@@ -80,7 +80,10 @@ type Options struct {
 
 // New creates a member. It calls no method of o.Host; those calls begin when the member's event loop first runs.
 func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
-	o.Core.Kept, o.Core.Damaged = o.State.Kept, o.State.Damaged
+	o.Core.Kept, o.Core.Damaged = o.State.Kept, nil
+	if o.State.Damaged.Last.Index > 0 {
+		o.Core.Damaged = new(o.State.Damaged)
+	}
 	o.Core.MinFetchBytes = o.Memory.MinApplyBytes
 	c, err := core.New(o.Core, now, o.Log, o.State.Snapshot)
 	if err != nil {

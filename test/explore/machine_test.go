@@ -79,7 +79,7 @@ func (m *machine) start() {
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Replication:     replicator.Limits{BatchBytes: 1}, // one entry a message
 		MaxCommandBytes: 1 << 10, MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 9,
-		CacheBytes: 1 << 20, KeepSnapshots: 1, Damaged: m.disk.damaged,
+		CacheBytes: 1 << 20, KeepSnapshots: 1, Damaged: new(m.disk.damaged),
 	}, m.now, m.disk.stored(), m.disk.newest))
 	m.drawFrom(m.usualDraw())
 	m.carryOut()

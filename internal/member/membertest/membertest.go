@@ -43,8 +43,12 @@ type inputs = member.Inputs[*command]
 func Start(
 	o core.Options, now time.Duration, log logmanager.Stored, snapshot raft.SnapshotMeta,
 ) (*Member, error) {
+	state := member.Recovered{Snapshot: snapshot}
+	if o.Damaged != nil {
+		state.Damaged = *o.Damaged
+	}
 	m, err := member.New[*command](now, member.Options{
-		Core: o, Log: log, State: member.Recovered{Snapshot: snapshot, Damaged: o.Damaged},
+		Core: o, Log: log, State: state,
 		Applier: apply.New(nil, snapshot.Last.Index), Host: nobody{},
 	})
 	if err != nil {
