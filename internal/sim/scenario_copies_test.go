@@ -73,5 +73,5 @@ func TestScenarioRecycledAddress(t *testing.T) {
 }
 
 func TestScenarioLostMajorityStartsAgain(t *testing.T) {
-	playSeeds(t, mistakes.RunGivenUp, "the old majority serves before they meet")
+	playSomeSeeds(t, 64, mistakes.RunGivenUp, "the old majority serves before they meet", "the old majority is not told")
 }

@@ -72,7 +72,8 @@ const (
 	// EarlyCopy restricts tests that move a member by copying its data. They restart the original only after all voters
 	// know the new address (invariant I74).
 	EarlyCopy
-	// OldMajority lets tests accept that partitioned processes keep serving a deleted or replaced group.
+	// OldMajority lets tests accept two cases of split brain. Members that never hear of a forced recovery keep serving after it
+	// has excluded them (invariant I75). Partitioned processes may keep serving a deleted or replaced group.
 	OldMajority
 	// OlderRecovery keeps tests from letting an old release of the library perform a forced recovery, or lead after one
 	// (invariant I75). If several survivors are recovered, it also lets one that runs such a release win with a shorter log, if

@@ -24,13 +24,18 @@ func RunGivenUp(env Env) map[string]int {
 	w.Excuse(checkers.OlderRecovery, true)
 	w.recoverOn(survivors)
 
-	if w.draw.Chance(0.5) {
+	if untold := len(survivors) > 1 && w.draw.Chance(0.6); untold || w.draw.Chance(0.5) {
 		w.count("the old majority serves before they meet")
 		for _, m := range lost {
 			m.side = 1
 			m.start()
 		}
 		w.awaitCommitAmong(lost)
+		if w.Excuse(checkers.OldMajority, untold) {
+			w.count("the old majority is not told")
+			w.meetUntold(survivors, lost)
+			return w.counts
+		}
 	}
 	w.calm()
 	w.storm(6)
@@ -96,4 +101,27 @@ func (w *world) awaitCommitAmong(side []*machine) {
 		_, acked := w.acked[command]
 		return acked
 	})
+}
+
+// meetUntold checks that the members kept by ResetPeers never follow an excluded member, even after a long time without a
+// leader. The network loses the news of the recovery, so the excluded members keep electing leaders.
+func (w *world) meetUntold(survivors, lost []*machine) {
+	w.losesRecoveryNews = true
+	w.calm()
+	// Let the excluded members catch up with the term of the remaining group.
+	w.pass(5 * election)
+	stopAll(survivors)
+	w.pass(5 * election)
+	for _, m := range lost {
+		m.restart()
+	}
+	alone := survivors[0]
+	alone.start()
+	for range 30 {
+		w.pass(election)
+		leader := alone.situation.Leader
+		w.check(leader == "" || leader == alone.ID, givesUp, "m%d follows %s", alone.index, leader)
+	}
+	w.calm()
+	w.awaitCommitAmong(survivors)
 }

@@ -57,7 +57,9 @@ type world struct {
 	// forked lists the machines that were forcibly recovered with ResetPeers while the old majority still existed.
 	// Their log may differ from that majority's.
 	forked []*machine
-	backup snapshot
+	// losesRecoveryNews makes the network lose each message that tells a member of a forced recovery without it.
+	losesRecoveryNews bool
+	backup            snapshot
 	// fleet is the state of scenarios with automatic membership management (package autopilot). It is nil in other
 	// scenarios.
 	fleet *fleet
@@ -230,6 +232,9 @@ func (w *world) send(from *machine, msg *raft.Message) {
 	w.checkOffered(from, msg)
 	addr, _ := from.member.Destination(msg)
 	w.checkDialed(from, addr)
+	if hello, ok := msg.Body.(*message.Hello); ok && hello.Recovery.Index != 0 && w.losesRecoveryNews {
+		return
+	}
 	data := transport.Encode(nil, msg)
 	w.HashMessage(data)
 	w.travel(func() {
