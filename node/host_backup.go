@@ -15,18 +15,27 @@ import (
 // has everything that its group acknowledged before the call, so each group needs a leader. The backups are taken one
 // after the other, so the archive is not consistent across groups.
 //
-// Members that were removed from their group are left out, and so are deleted groups. If any other stored group does
-// not run, or is deleted during the call, the error wraps [raft.ErrStopped]. If the state of a member has diverged, the
+// Members that were removed from their group are left out, and so are deleted groups. If all members were removed,
+// the error wraps [raft.ErrRemoved]. If any other stored group does not run, or is deleted during the call, the error wraps [raft.ErrStopped]. If the state of a member has diverged, the
 // error wraps [raft.ErrDiverged]. After an error, what was written to w is useless.
 func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return hostError("backup", raft.NotAppended, errNilWriter)
 	}
 	var groups []raft.GroupID
+	var hasRemoved bool
 	for g, r := range h.runtime.Every() {
-		if (r == nil || !r.View().Removed) && !h.runtime.Deleted(g) {
+		switch {
+		case h.runtime.Deleted(g):
+		case r != nil && r.View().Removed:
+			hasRemoved = true
+		default:
 			groups = append(groups, g)
 		}
+	}
+	if hasRemoved && len(groups) == 0 {
+		return hostError("backup", raft.NotAppended,
+			fmt.Errorf("%w: none of this Host's members is still in its group; take the backup on another Host", raft.ErrRemoved))
 	}
 	members, err := h.membersOf(groups)
 	if err == nil {

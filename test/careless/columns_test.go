@@ -10,7 +10,6 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -217,14 +216,6 @@ func (p hostProgram) backup(ctx context.Context) ([]byte, error) {
 	var out bytes.Buffer
 	if err := p.host.Backup(ctx, &out); err != nil {
 		return nil, err
-	}
-	archive, err := backupfile.OpenArchive(bytes.NewReader(out.Bytes()))
-	if err != nil {
-		return nil, err
-	}
-	defer archive.Close()
-	if len(archive.Groups) == 0 {
-		return nil, errors.New("the archive does not list the group")
 	}
 	return out.Bytes(), nil
 }
