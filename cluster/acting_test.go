@@ -167,6 +167,8 @@ func TestFeedsAndWatchesFollowAGroupUntilTheirProcessIsCutOff(t *testing.T) {
 			_, err := a.remind.Do(r.minute(), c.Group("acme"), 5*time.Second)
 			require.NoError(t, err)
 			if round == 0 {
+				// A watch whose query is running when its process ends is not passed on, so let that query finish.
+				time.Sleep(time.Second)
 				r.kill(r.leader.hostOpts.ID)
 			}
 			require.Equal(t, round+1, <-values)
