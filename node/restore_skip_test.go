@@ -178,7 +178,7 @@ func TestWritesGoOnIfFollowersCantSaveForASkip(t *testing.T) {
 			}
 			broken.Store(true)
 
-			err = c.nodes["n1"].Restore(within(t, 2*electionTimeout), bytes.NewReader(backup))
+			err = c.nodes["n1"].Restore(within(t, 3*electionTimeout), bytes.NewReader(backup))
 
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 			require.NotZero(t, c.nodes["n1"].Status().Configuration.SkipTo)

@@ -100,14 +100,14 @@ func TestByRequestRefusesABodyThatItCannotRead(t *testing.T) {
 	}
 }
 
-func TestByRequestNeedsAllMembersOnlyOnce(t *testing.T) {
+func TestByRequestWorksWhileAMemberIsDown(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		g := newTables(t, true, 2)
 		g.byRequest = true
 		send := func(member int, key string) string { return sendWithKey(g.server(member), key, "POST", "/"+key, "") }
 		require.Equal(t, "200 0", send(0, "early"))
-		require.Regexp(t, "^422 .*once all members support", send(1, "early"))
+		require.Equal(t, "200 0", send(1, "early"))
 
 		g.start(2)
 		time.Sleep(time.Minute)

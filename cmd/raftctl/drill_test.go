@@ -289,7 +289,7 @@ func (g *processes) spawn(id string) {
 		"--dir", g.data(id)}
 	if g.autopilot {
 		seeds := regexp.MustCompile(`n\d=`).ReplaceAllString(g.peers[1:], "")
-		args = append(args, "--peers=", "--seeds", seeds, "--admit=n*")
+		args = append(args, "--peers=", "--seeds", seeds, "--admit=n*", "--bootstrap")
 	}
 	args = append(args, g.flags...)
 	if g.secure {
