@@ -218,22 +218,27 @@ func TestLeaderReplicatesAndCommits(t *testing.T) {
 		term := s.win()
 		s.acknowledge("2", 2) // the leader's first entry
 		s.acknowledge("3", 2)
+		// Our leader then appends another configuration, which gives the group a life ID.
+		s.member.sync(s.now)
+		last := s.status().last.Index
+		s.acknowledge("2", last)
+		s.acknowledge("3", last)
 		s.sent = nil
 		s.member.propose(s.now, []byte("x"))
 		s.member.sync(s.now)
 		requests := sent[*message.AppendEntries](s.sent)
 		require.Len(t, requests, 2)
 		for _, r := range requests {
-			require.Equal(t, raft.LogID{Term: term, Index: 2}, r.Prev)
+			require.Equal(t, raft.LogID{Term: term, Index: last}, r.Prev)
 			require.Len(t, r.Entries, 1)
 			require.Equal(t, "x", string(r.Entries[0].Data))
 		}
-		require.Equal(t, raft.LogID{Term: term, Index: 3}, s.status().last, "it is on the leader's disk")
-		require.Equal(t, raft.Index(2), s.status().committed)
-		answers := s.acknowledge("2", 3)
-		require.Equal(t, raft.Index(3), s.status().committed)
+		require.Equal(t, raft.LogID{Term: term, Index: last + 1}, s.status().last, "it is on the leader's disk")
+		require.Equal(t, last, s.status().committed)
+		answers := s.acknowledge("2", last+1)
+		require.Equal(t, last+1, s.status().committed)
 		require.Equal(t, "x", string(s.applied[len(s.applied)-1].Data))
-		require.Equal(t, raft.Index(3), announced(answers)["2"], "the follower learns the commit index")
+		require.Equal(t, last+1, announced(answers)["2"], "the follower learns the commit index")
 	})
 }
 

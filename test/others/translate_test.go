@@ -77,7 +77,15 @@ func (d *dialogue) receive(m raft.Message) *raftpb.Message {
 			out.Reject, out.Index = new(true), new(uint64(b.Prev))
 			out.RejectHint, out.LogTerm = new(uint64(b.Hint.Index)), new(uint64(b.Hint.Term))
 		}
+	case *message.Propose:
+		if len(b.Commands) > 0 {
+			panic("these tests give commands only to a leader")
+		}
+		return nil // it only tests the stream
 	case *message.Heartbeat:
+		if b.Round == 0 {
+			return nil // it announces a commit index that may overtake the entries, which etcd takes for a lost log
+		}
 		out.Type = raftpb.MsgHeartbeat.Enum()
 		out.Commit = new(uint64(b.Commit))
 		out.Context = binary.LittleEndian.AppendUint64(nil, b.Round) // comes back with the reply
