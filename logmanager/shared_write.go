@@ -1,7 +1,6 @@
 package logmanager
 
 import (
-
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/raft"
 )

@@ -84,7 +84,6 @@ func (c *content) Write(p []byte) (int, error) {
 
 // AddFile implements fsm.SnapshotWriter. It refuses the names that a member's snapshot store refuses.
 func (c *content) AddFile(name, path string) error {
-	//lint:ignore SA1019 This writer has no store that could check the name.
 	err := snapshot.ValidName(name)
 	if _, added := c.files[name]; added {
 		err = fmt.Errorf("file %q was added twice: %w", name, fs.ErrExist)
