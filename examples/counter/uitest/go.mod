@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/chromedp/cdproto v0.160.1
 	github.com/chromedp/chromedp v0.24.0
-	github.com/jraft-go/jraft v0.0.0-20270105101550-0be3ebbd0c49
+	github.com/jraft-go/jraft v0.0.0-20270105155720-50dc7871f207
 )
 
 require (
