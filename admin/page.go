@@ -18,21 +18,21 @@ const URLLabel = "admin-url"
 //go:embed page
 var pageFiles embed.FS
 
-// pageAssets are the paths of the scripts, styles and pictures that the pages load.
-var pageAssets = func() (paths []string) {
+// pageAssets are the names of the scripts, styles and pictures that the pages load.
+var pageAssets = func() (names []string) {
 	files, _ := pageFiles.ReadDir("page") // fails only for an invalid name
 	for _, f := range files {
 		if !strings.HasSuffix(f.Name(), ".html") {
-			paths = append(paths, "/"+f.Name())
+			names = append(names, f.Name())
 		}
 	}
-	return paths
+	return names
 }()
 
 func (h *handler) serveAssets(mux *http.ServeMux) {
 	serve := h.get(Page().ServeHTTP)
-	for _, path := range pageAssets {
-		mux.Handle("GET "+path, serve)
+	for _, name := range pageAssets {
+		mux.Handle("GET /"+name, serve)
 	}
 }
 
