@@ -73,7 +73,7 @@ func (c *Core) checkKind() error {
 }
 
 // mistakenForFull reports whether this member is a witness, but its leader may not know that. The witness then rejects
-// all entries. It thus never catches up, so no leader, however old its release, can promote it to a regular voter.
+// all entries. It thus never catches up, so no leader can promote it to a regular voter.
 func (c *Core) mistakenForFull() bool {
 	return c.o.Witness && !c.toldWitness && !c.configuration().IsWitness(c.o.ID)
 }

@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, nameMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
+		nodeMutants, nameMutants, clientMutants, retryMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
 		carelessMutants(), coreTestMutants, nodeTestMutants)
 	switch *mutantsFlag {
 	case "":
@@ -84,6 +84,7 @@ func TestMutants(t *testing.T) {
 	t.Run("hash", func(t *testing.T) {
 		failSeeded(t, list, hashMutants, "../engine/snapshotter", "NothingOvertakesTheQueue")
 	})
+	t.Run("stored keys", func(t *testing.T) { failSeeded(t, list, storedKeyMutants, "../member/apply", "Key") })
 	t.Run("steps", func(t *testing.T) { failSeeded(t, list, stepMutants, "../../snapshot", "FailedSyncInSteps/new") })
 	t.Run("filter", func(t *testing.T) {
 		failSeeded(t, list, filterMutants, "../../typed/internal/btree", "FilterHidesNoDuplicate")

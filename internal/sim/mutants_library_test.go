@@ -61,13 +61,17 @@ var clientMutants = []mutant{
 		{"o.retryable || m.trusts(from)", "true"}}},
 }
 
+// storedKeyMutants concern keys in sessions, which only stored logs have. The seeded tests of the applier must find them.
+var storedKeyMutants = []mutant{
+	{"retries: the table overlooks the session of a key", "internal/member/apply/keys.go", [][2]string{
+		{"t.byID[c.ID] != nil", "false"}}},
+}
+
 // retryMutants are defects that the seeded retries of package service must find, with a plain and with a durable state machine.
 var retryMutants = []mutant{
 	{"retries: a snapshot lacks the keys", "internal/member/apply/sessions_codec.go", [][2]string{{"; t.keys.used {", "; false {"}}},
 	{"retries: an attempt runs after its key has expired", "internal/keytable/store.go", [][2]string{
 		{"case c.Expires != 0 && r.at > c.Expires:", "case false:"}}},
-	{"retries: the table overlooks the session of a key", "internal/member/apply/keys.go", [][2]string{
-		{"t.byID[c.ID] != nil", "false"}}},
 	{"retries: the table compares commands in place of requests", "internal/member/apply/keys_match.go", [][2]string{
 		{"if haveRequests(first, later) {", "if false {"}}},
 }

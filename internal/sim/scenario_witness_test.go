@@ -379,6 +379,20 @@ func TestScenarioWitnessOfTheWrongKind(t *testing.T) {
 	})
 }
 
+// The leader does not learn that the new member is a witness, because the replies to its heartbeats are lost.
+func TestScenarioWitnessIsMistakenForAFullMember(t *testing.T) {
+	playIn(t, witnessed(2), func(c *Cluster) {
+		x := c.cast()
+		c.filter = func(from, _ int, data []byte) int {
+			_, tellsKind := c.decoded(data).Body.(*message.HeartbeatReply)
+			return int(record.Bit(from != x.spareWitness.Index || !tellsKind))
+		}
+		c.answers(x.leader, addAs(false, x.spareWitness), raft.ErrCatchUp)
+		c.check(x.spareWitness.Status.Last.Index == 0, "I77 a witness is no source of state", "it has taken entries as a full member")
+		c.filter = nil
+	})
+}
+
 // A recovery names no witness, and is not made on one. The witness is added again afterwards.
 func TestScenarioWitnessAfterARecovery(t *testing.T) {
 	playIn(t, witnessed(4), func(c *Cluster) {
