@@ -34,6 +34,9 @@ type Options struct {
 
 // Files is the default [Store]. It keeps one group's snapshots, each in its own subdirectory.
 type Files struct {
+	// temp is the file system that Close discards. It is nil unless the store is from OpenTemp.
+	temp *vfs.TempFS
+
 	locationHandle
 	logGuard *logs.Guard
 	files    vfs.FS
@@ -81,6 +84,19 @@ type published struct {
 // OpenDir opens the store in dir, which it creates if necessary, and locks it for this process.
 // Damaged snapshots stay where they are and are not used; see [Files.Problems].
 func OpenDir(dir string, o Options) (*Files, error) { return Open(vfs.OS(), dir, o) }
+
+// OpenTemp returns an empty store in temporary files without names, to convert a backup. Nothing in it is durable. The files
+// end with [Files.Close], or with the process.
+func OpenTemp(o Options) (*Files, error) {
+	temp := vfs.NewTempFS()
+	f, err := Open(temp, "TMPDIR", o)
+	if err != nil {
+		temp.Close()
+		return nil, err
+	}
+	f.temp = temp
+	return f, nil
+}
 
 // FS is the file system that a store uses. [OpenDir] uses the operating system's. Tests of this module pass [Open] an
 // in-memory file system that simulates power loss and I/O errors.
@@ -392,6 +408,9 @@ func (f *Files) open(snap *published, i int) (*chunkReader, error) {
 
 // Close releases the store's lock.
 func (f *Files) Close() error {
+	if f.temp != nil {
+		defer f.temp.Close()
+	}
 	defer f.logGuard.Close(context.Background())
 	return failed("unlock", f.lock.Close())
 }

@@ -12,7 +12,6 @@ import (
 
 	upstream "github.com/jraft-go/jraft/contrib/hashicorp/upstream"
 
-	"github.com/jraft-go/jraft/internal/vfs"
 	jraft "github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -155,22 +154,17 @@ func (s withoutRestores) GetLog(index uint64, l *Log) error {
 
 // scratch is a jraft snapshot store in temporary files, which end with the process. Backups are copied through it, to convert
 // them to the format that raftctl and node.Import read.
-type scratch struct {
-	*snapshot.Files
-	files *vfs.TempFS
-}
+//
+// A program may use this module under the path of hashicorp/raft, so it can't import the library's internal packages.
+type scratch struct{ *snapshot.Files }
 
 func (s *snapshotStore) newScratch() (dir scratch, err error) {
-	dir.files = vfs.NewTempFS()
-	if dir.Files, err = snapshot.Open(dir.files, "TMPDIR", s.owner); err != nil {
-		dir.files.Close()
-	}
+	dir.Files, err = snapshot.OpenTemp(s.owner)
 	return dir, err
 }
 
 func (s scratch) remove() {
 	_ = s.Close() // the content is no longer needed
-	s.files.Close()
 }
 
 func (s *snapshotStore) copyToScratch(
