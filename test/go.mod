@@ -8,7 +8,7 @@ tool github.com/jraft-go/jraft/cmd/raftctl
 
 require (
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/jraft-go/jraft v0.0.0-20270105163345-ae439f5f67e4
+	github.com/jraft-go/jraft v0.0.0-20270105164349-d9aa649b4bbc
 	github.com/stretchr/testify v1.12.1
 	go.etcd.io/bbolt v1.5.0
 	google.golang.org/grpc v1.84.1
