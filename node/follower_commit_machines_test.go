@@ -35,7 +35,7 @@ func TestFollowerCommitServesDurableMachines(t *testing.T) {
 
 func TestFollowerCommitServesKeysAndTrials(t *testing.T) {
 	type sum struct{ Total int }
-	app := typed.New[sum](typed.Atomic())
+	app := typed.New[sum]()
 	add := typed.Command(app, "add", func(s *sum, _ raft.Entry, n int) (int, error) {
 		s.Total += n
 		if n < 0 {

@@ -12,7 +12,7 @@ const maxRacedEntries = 200
 
 // raceIsolatedMethods lets the race detector check the declaration typed.Isolated. If a report of a data race has led you
 // here, a command or a query uses a variable outside its state, and one of them changes it. Move that variable into the
-// state, or use typed.Atomic instead.
+// state, or remove the option.
 //
 // In a running group, messages and locks usually order the methods by accident, which hides their races. Here each command
 // runs on two state machines at once, while two others run the test's queries.

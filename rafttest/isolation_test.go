@@ -38,7 +38,7 @@ func TestTheRaceDetectorChecksIsolatedMethods(t *testing.T) {
 func runSharingProgram(t *testing.T, sharing string) {
 	option, outside := typed.Isolated(), 0
 	if sharing == "undeclared" {
-		option, sharing = typed.Atomic(), "command"
+		option, sharing = typed.Option{}, "command"
 	}
 	type state struct{ Sum int }
 	app := typed.New[state](option)

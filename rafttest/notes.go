@@ -10,8 +10,8 @@ import (
 //
 //   - The command changes a value of a typed.Map through a pointer, slice or map, and does not store the value
 //     afterwards. A forgotten Set after an assignment to the copy itself is not noticed: use Map.Update.
-//   - The command changes the state and then returns an error, in an application without typed.Atomic.
-//   - The command panics in an application with typed.Atomic, which refuses the command and goes on.
+//   - The command changes the state and then returns an error, in an application with typed.NoRollback.
+//   - The command panics on trial, so that the group refuses it and goes on.
 //   - The command leaves a typed.Map that is not stored different from what the function of typed.Rebuild makes.
 //
 // [Group.SameState], [Group.Chaos] and [Simulate] look for these bugs. With this option, a [Group] also looks for them

@@ -51,7 +51,7 @@ var errBooked = errors.New("booked out")
 
 // newHotel returns an application whose command "open" stores the guest "ann" and the room 7, and commands for it.
 func newHotel(f visit, opts ...typed.Option) (machine func() fsm.StateMachine, commands [][]byte) {
-	app := typed.New[hotel](opts...)
+	app := typed.New[hotel](append(opts, typed.NoRollback())...)
 	open := typed.Command(app, "open", func(h *hotel, e raft.Entry, _ struct{}) (struct{}, error) {
 		h.Guests.Set("ann", guest{1, []string{"tea", "quiet"}, map[string]struct{}{"gold": {}}})
 		h.Wing.Rooms.Set(7, &room{Holder: "nobody", Code: "1234", Since: e.Time})

@@ -15,7 +15,7 @@ import (
 
 // verdictOnResults is like verdictOn, for a command whose result depends on the state.
 func verdictOnResults(t *testing.T, command func(*club, raft.Entry) int, opts ...typed.Option) string {
-	app := typed.New[club](opts...)
+	app := typed.New[club](append(opts, typed.NoRollback())...)
 	join := typed.Command(app, "join", func(c *club, e raft.Entry, _ string) (int, error) { return command(c, e), nil })
 	var notes noting
 	test := failing{TB: &notes}

@@ -10,14 +10,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// With typed.Atomic, a member tries each command before proposing it, and rejects a command that panics. The group
+// Without typed.NoRollback, a member tries each command before proposing it, and rejects a command that panics. The group
 // survives, but the panic is still a bug, so this file reports it as a warning. It also tries the commands that
 // rafttest adds to a log directly.
 
 // panicNote builds the warning for a command that has panicked in the trial before its proposal.
 func panicNote(m fsm.StateMachine, cmd []byte, value string, stack []byte) note {
 	name, _, _ := m.(typedMachine).TypedCommand(cmd)
-	return note{"panic in " + name, fmt.Sprintf("the command %s panics: %s\nWith typed.Atomic its caller gets an error, "+
+	return note{"panic in " + name, fmt.Sprintf("the command %s panics: %s\nIts caller gets an error, "+
 		"and nothing changes. Correct the command, or let it return an error\n%s", commandText(m, cmd), value,
 		commandFrames(string(stack)))}
 }

@@ -39,7 +39,7 @@ func (th *theater) sell(_ raft.Entry, seats []int) (int, error) {
 }
 
 var (
-	theaterApp = typed.New[theater](typed.Atomic())
+	theaterApp = typed.New[theater]()
 	sell       = typed.Command(theaterApp, "sell", (*theater).sell)
 	premiere   = typed.Command(theaterApp, "premiere", func(th *theater, _ raft.Entry, _ struct{}) (int, error) {
 		th.Sold++

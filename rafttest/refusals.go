@@ -45,7 +45,7 @@ func (c *checker) findChangesBeforeErrors(first *replayRun) {
 			continue
 		}
 		c.notes.add(note{topic, fmt.Sprintf("%s changes %s from %s to %s, and then returns %s\nThe change stays, "+
-			"although the caller gets an error. Give typed.New the option typed.Atomic, which undoes it, or check "+
+			"although the caller gets an error. Remove the option typed.NoRollback, or check "+
 			"everything before the first change. If the change is meant to stay, return the failure as a result",
 			c.event(i), cmp.Or(paths[0], "the state"), orMissing(old[paths[0]]), orMissing(now[paths[0]]),
 			brief(strings.Replace(t.results[i], "error", "the error", 1)))})

@@ -25,7 +25,7 @@ type (
 
 // upgradeTill tests a group of the first release, lets prepare run, and restarts all members with the second release.
 func upgradeTill(t *testing.T, prepare, then func(*rafttest.Group)) (failure string) {
-	first, second := typed.New[till1](), typed.New[till2]()
+	first, second := typed.New[till1](typed.NoRollback()), typed.New[till2](typed.NoRollback())
 	open := typed.Command(first, "open", func(s *till1, _ raft.Entry, n int) (int, error) {
 		s.Drawers = make([]int, n)
 		return n, nil

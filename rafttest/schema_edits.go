@@ -13,7 +13,7 @@ type role int
 
 const (
 	// setting marks a schema line that describes an application-wide option: the version, the codec, custom snapshots,
-	// or typed.Atomic.
+	// or atomic commands.
 	setting role = iota
 	inState
 	isCommand
@@ -147,10 +147,10 @@ const ungated = "With your own codec, nothing keeps such a call from the earlier
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
-	// The removed option must be typed.Atomic, because all other options appear in every schema.
+	// The removed setting must be that of atomic commands, because all others appear in every schema.
 	case setting:
-		c.refuse("the option typed.Atomic is gone. Commands that rely on it would keep the changes that they make " +
-			"before an error, and a panic would stop every member. Keep the option.")
+		c.refuse("commands are no longer atomic. Those that rely on a rollback would keep the changes that they make " +
+			"before an error, and a panic would stop every member. Remove typed.NoRollback.")
 	case isCommand:
 		c.refuse("%s is gone. A member that replays it stops. Keep it under this name, and stop calling "+
 			"it; delete it when every member has a later snapshot.", path)
@@ -250,8 +250,9 @@ const gated = "until all members run this release. After that there is no rollba
 func (c *comparison) added(path string) {
 	switch roleOf(path) {
 	case setting:
-		c.allow("the option typed.Atomic is new. Failed commands are rolled back only once all members run this " +
-			"release, so don't rely on that before the next one.")
+		c.allow("commands are now atomic. Failed commands are rolled back only once all members run this " +
+			"release, so don't rely on that before the next one. A change that a command makes on purpose before it " +
+			"returns an error is then lost.")
 	case isCommand:
 		c.allow("%s is new. It is refused %s.", path, gated)
 	case inArgument:

@@ -13,7 +13,7 @@ import (
 // indexed returns an application with an index of a Map of the values V, or with none if name is empty.
 func indexed[V any](name, field string, opts ...typed.Option) application {
 	type store struct{ Items typed.Map[int, V] }
-	app := release[store, item, item](typed.Atomic())
+	app := release[store, item, item]()
 	if name != "" {
 		typed.Index[string](app, name, func(s *store) *typed.Map[int, V] { return &s.Items }, field, opts...)
 	}
@@ -31,7 +31,9 @@ func TestSchemaJudgesEditsOfIndexesAndKeys(t *testing.T) {
 	)
 	const safe, breaks = "was written: commit it", "is not compatible"
 	none, byTitle, unique := indexed[book]("", ""), indexed[book]("a.b", "Title"), indexed[book]("a.b", "Title", typed.Unique())
-	goMap, ordered := release[struct{ M map[book]int }, item, item](), release[struct{ M typed.Map[book, int] }, item, item]()
+	goMap, ordered := release[struct {
+		M map[book]int `codec:",small"`
+	}, item, item](), release[struct{ M typed.Map[book, int] }, item, item]()
 	for name, c := range map[string]struct {
 		from, to      application
 		verdict, says string
@@ -80,7 +82,7 @@ func TestSchemaAsksForWhereInAUniqueIndexOnANewField(t *testing.T) {
 	)
 	items := func(s *store) *typed.Map[int, after] { return &s.Items }
 	next := func(fields string, opts ...typed.Option) application {
-		app := release[store, item, item](typed.Atomic(), typed.Since(2))
+		app := release[store, item, item](typed.Since(2))
 		if strings.Contains(fields, ",") {
 			typed.Index[pair](app, "new", items, fields, append(opts, typed.Unique())...)
 		} else {
@@ -103,7 +105,7 @@ func TestSchemaAsksForWhereInAUniqueIndexOnANewField(t *testing.T) {
 		"a pointer":                   {plain, next("Phone"), accepts},
 		"a slice":                     {plain, next("Aliases"), accepts},
 		"a unique key is extended":    {unique, next("Mail, Lower"), accepts},
-		"a new Map":                   {release[struct{}, item, item](typed.Atomic()), next("Lower"), accepts},
+		"a new Map":                   {release[struct{}, item, item](), next("Lower"), accepts},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "schema.txt")

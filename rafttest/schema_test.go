@@ -33,8 +33,10 @@ func withCommand[A, R, S any](app *typed.App[S], name string, opts ...typed.Opti
 }
 
 type (
-	shelf[I any] struct{ Items map[string][]I }
-	item         struct {
+	shelf[I any] struct {
+		Items map[string][]I `codec:",small"`
+	}
+	item struct {
 		Count int32
 		Name  string
 	}
@@ -47,10 +49,12 @@ type (
 		Count int32
 		Title string
 	}
-	savedShelf struct{ Items map[string][]item }
-	branch     struct {
-		Children []branch
-		Peers    map[struct{ Zone string }]netip.Addr
+	savedShelf struct {
+		Items map[string][]item `codec:",small"`
+	}
+	branch struct {
+		Children []branch                             `codec:",small"`
+		Peers    map[struct{ Zone string }]netip.Addr `codec:",small"`
 	}
 )
 
@@ -122,17 +126,17 @@ func TestSchemaNamesEachEdit(t *testing.T) {
 			breaks, "[]int64 to map[string][]int32"},
 		"an integer loses its sign": {release[shelf[int8], item, item](),
 			release[shelf[uint], item, item](), breaks, "has changed"},
-		"Atomic is added": {release[item, item, item](), release[item, item, item](typed.Atomic()), safe,
-			"typed.Atomic is new"},
-		"Atomic is removed": {release[item, item, item](typed.Atomic()), release[item, item, item](), breaks,
-			"typed.Atomic is gone"},
+		"Atomic is added": {release[item, item, item](typed.NoRollback()), release[item, item, item](), safe,
+			"commands are now atomic"},
+		"Atomic is removed": {release[item, item, item](), release[item, item, item](typed.NoRollback()), breaks,
+			"no longer atomic"},
 		"a command is removed": {withCommand[item, item](release[first, item, item](), "old"),
 			release[first, item, item](), breaks, "command old is gone"},
-		"a command gets Since later": {withCommand[item, item](release[first, item, item](), "old"),
-			withCommand[item, item](release[first, item, item](), "old", typed.Since(2)), breaks,
+		"a command gets Since later": {withCommand[item, item](release[first, item, item](typed.NoRollback()), "old"),
+			withCommand[item, item](release[first, item, item](typed.NoRollback()), "old", typed.Since(2)), breaks,
 			"never changes"},
-		"an atomic command is fixed with Since": {withCommand[item, item](release[item, item, item](typed.Atomic()), "old"),
-			withCommand[item, item](release[item, item, item](typed.Atomic()), "old", typed.Since(2)), safe, "the fix of a panic"},
+		"an atomic command is fixed with Since": {withCommand[item, item](release[item, item, item](), "old"),
+			withCommand[item, item](release[item, item, item](), "old", typed.Since(2)), safe, "the fix of a panic"},
 		"the version falls": {release[first, item, item](typed.Since(3)), release[first, item, item](),
 			breaks, "typed.Since(3)"},
 		"the codec changes": {nil, release[first, item, item](typed.Codec(json.Marshal, json.Unmarshal)),
@@ -174,8 +178,8 @@ func TestSchemaNamesEachEdit(t *testing.T) {
 		"it stops doing so": {release[savedShelf, item, item](), release[first, item, item](), breaks,
 			"has lost its methods"},
 		"the key of a map changes": {release[branch, item, item](), release[struct {
-			Children []branch
-			Peers    map[struct{ Rack string }]netip.Addr
+			Children []branch                             `codec:",small"`
+			Peers    map[struct{ Rack string }]netip.Addr `codec:",small"`
 		}, item, item](), breaks, "state.Peers.(key).Zone is gone, and state.Peers.(key).Rack is new"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -29,7 +29,7 @@ type club struct {
 func verdictOn(t *testing.T, command func(*club, raft.Entry, string), query func(*club) any,
 	opts ...typed.Option,
 ) string {
-	app := typed.New[club](opts...)
+	app := typed.New[club](append(opts, typed.NoRollback())...)
 	join := typed.Command(app, "join", func(c *club, e raft.Entry, name string) (bool, error) {
 		c.Names = append(c.Names, name)
 		command(c, e, name)

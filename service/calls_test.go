@@ -27,7 +27,7 @@ func TestMetricsByCommandAndQuery(t *testing.T) {
 		}
 		return 1 / by, nil
 	}
-	app := typed.New[account](typed.Atomic())
+	app := typed.New[account]()
 	command := typed.Command(app, "divide", func(a *account, _ raft.Entry, by int) (int, error) { return divide(a, by) })
 	query := typed.Query(app, "divide", divide)
 	bubble.Test(t, func(t *testing.T) {

@@ -24,7 +24,9 @@ import (
 )
 
 // applications counts how often each request was applied.
-type applications struct{ ByRequest map[int]int }
+type applications struct {
+	ByRequest map[int]int `codec:",small"`
+}
 
 // unreliable is a way from package client to three members, on which requests and answers are lost and delayed.
 type unreliable struct {

@@ -19,7 +19,9 @@ import (
 )
 
 // Tickets is the replicated state: how many were sold for each show.
-type Tickets struct{ Sold map[string]int }
+type Tickets struct {
+	Sold map[string]int `codec:",small"`
+}
 
 func (t *Tickets) Buy(_ raft.Entry, show string) (seat int, err error) {
 	if t.Sold[show] == 2 {

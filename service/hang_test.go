@@ -34,7 +34,7 @@ func TestHealthzFailsOnlyWhileATrialExceedsTheHangTimeout(t *testing.T) {
 		"on a Host with a limit": {hosted: true, limit: time.Minute, fails: true},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
-			app := typed.New[int](typed.Atomic())
+			app := typed.New[int]()
 			purge := typed.Command(app, "purge", func(*int, raft.Entry, int) (int, error) {
 				time.Sleep(takes)
 				return 0, nil
@@ -70,7 +70,7 @@ func TestLongAlarmFailsHealthzOnlyIfTheLimitIsSet(t *testing.T) {
 	const takes = 90 * time.Second
 	for limit, status := range map[time.Duration]int{0: http.StatusOK, time.Minute: http.StatusServiceUnavailable} {
 		bubble.Run(t, limit.String(), func(t *testing.T) {
-			app, due := typed.New[bool](typed.Atomic()), time.Now().Add(10*time.Second)
+			app, due := typed.New[bool](), time.Now().Add(10*time.Second)
 			typed.Alarm(app, "purge", func(rung *bool) time.Time {
 				if *rung {
 					return time.Time{}

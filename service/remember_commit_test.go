@@ -30,7 +30,7 @@ func TestRememberCommitReachesTheGroupsOfACluster(t *testing.T) {
 func TestRememberCommitServesStaleQueriesWhileUnready(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	app := typed.New[account](typed.Atomic())
+	app := typed.New[account]()
 	set := typed.Command(app, "set", func(a *account, _ raft.Entry, sum int) (int, error) {
 		a.Balance = sum
 		return sum, nil

@@ -60,7 +60,7 @@ func TestAQueryThatCanNeverSucceedGets500(t *testing.T) {
 }
 
 func TestARefusedPanicIsNotCalledSafeToRetry(t *testing.T) {
-	app := typed.New[int](typed.Atomic())
+	app := typed.New[int]()
 	broken := typed.Command(app, "broken", func(*int, raft.Entry, int) (int, error) { panic("a bug") })
 	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine)

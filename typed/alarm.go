@@ -35,7 +35,7 @@ import (
 // With the deadline time.Unix(0, 0), which marks a long job, any change is progress. A change counts if it is in a [Map] or
 // in an exported field, but of a large slice or Go map, only the length counts.
 //
-// With the option [Atomic], an alarm that would panic, or leave a duplicate in a [Unique] index, does not ring.
+// Unless the application has [NoRollback], an alarm that would panic, or leave a duplicate in a [Unique] index, does not ring.
 // node.Node.Health warns, and other commands go on.
 //
 // Alarm returns the command for use in tests. It does nothing unless the alarm is due. Alarm treats its name and

@@ -92,18 +92,28 @@ type method struct {
 // Commands are blocked while the state is copied for a snapshot or a digest. So use a [Map], which needs no copy, for
 // any collection with more than about 100,000 entries.
 //
-// To write snapshots yourself, give *S the methods Snapshot and Restore of [fsm.StateMachine]. To support
-// node.Node.Verify, also implement [fsm.Digester]. S may then contain anything but a Map. Restore is called on a new S.
-// If S inherits these methods from an embedded field, they save only that field.
+// Commands are atomic: if a command returns an error, its changes are rolled back. The leader also runs each command on
+// trial before it appends it, on exactly the state, index and time with which the command will be applied. If the command
+// panics there, the caller gets an error with the outcome raft.NotAppended, the leader logs the stack, and the group goes on.
 //
-// New applications should use the option [Isolated]. New panics if S would not survive a snapshot, or if an option is
-// invalid.
+// Numbers, strings, times, a [Map], a [Log], and arrays and structs of those are rolled back at a cost that does not
+// grow with the state. Any other field, such as a Go map, a slice or a pointer, needs the tag `codec:",small"`, and is
+// copied before each command. The values of a Map may contain anything. [NoRollback] lifts these rules.
+//
+// To write snapshots yourself, give *S the methods Snapshot and Restore of [fsm.StateMachine]. To support
+// node.Node.Verify, also implement [fsm.Digester]. With NoRollback, S may then contain anything but a Map.
+// Restore is called on a new S. If S inherits these methods from an embedded field, they save only that field.
+//
+// New panics if S would not survive a snapshot, if S can't be rolled back, or if an option is invalid.
 func New[S any](opts ...Option) *App[S] {
 	a := &App[S]{}
 	r := &a.registry
 	r.commands, r.queries = map[string]*method{}, map[string]*method{}
-	r.limits = defaultLimits
+	r.limits, r.atomic = defaultLimits, true
 	err := r.options.set(forNew, opts)
+	if err == nil && r.isolated && !r.atomic {
+		err = errors.New("Isolated needs a state that can be rolled back, so it excludes NoRollback: remove one of them")
+	}
 	if err == nil {
 		r.version = r.since
 		r.state, err = newStateType[S](&r.options)
@@ -128,7 +138,7 @@ func newStateType[S any](o *options) (*statetype.Type, error) {
 // starts. All commands and queries must be registered before the first call.
 //
 // If you wrap the result in your own state machine, the wrapper needs a method Unwrap() fsm.StateMachine. The trials of
-// [Atomic] bypass the wrapper, so it must pass on every command of this package unchanged, and apply no others to the result.
+// commands bypass the wrapper, so it must pass on every command of this package unchanged, and apply no others to the result.
 func (a *App[S]) NewMachine() fsm.StateMachine { return a.registry.newMachine() }
 
 func (r *registry) newMachine() fsm.StateMachine {

@@ -7,27 +7,23 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/statetype"
 )
 
-// Atomic is an option of [New] that makes commands all-or-nothing: if a command returns an error, its changes are
-// rolled back. [Isolated] includes it.
+// NoRollback is an option of [New] for a state that can't be rolled back cheaply, such as a large one that saves itself
+// or has a [Codec]. Commands then get no trial. A command that returns an error keeps its changes, and a command that
+// panics stops every member until that member runs a corrected program.
 //
-// Atomic also guards against panics. The leader runs each command on trial before it appends it, on exactly the state,
-// index and time with which the command will be applied. If the command panics, the caller gets an error with the outcome
-// raft.NotAppended, the leader logs the stack, and the group keeps running.
-//
-// Numbers, strings, times, a [Map], a [Log], and arrays and structs of those are rolled back at a cost that does not
-// grow with the state. [New] panics for any other field, such as a Go map, a slice or a pointer, unless the field has
-// the tag `codec:",small"`. Such a field is copied before each command. The values of a Map may contain anything.
-//
-// A running service can add the option in a rolling upgrade. Rollback begins once all members have the option. Earlier
-// entries keep their effect when they are replayed.
-func Atomic() Option {
-	return Option{"Atomic", []usage{forNew}, func(o *options) error {
-		o.atomic = true
+// A running service can add or remove the option in a rolling upgrade. Commands are rolled back only while no member has
+// it. Earlier entries keep their effect when they are replayed.
+func NoRollback() Option {
+	return Option{"NoRollback", []usage{forNew}, func(o *options) error {
+		o.atomic = false
 		return nil
 	}}
 }
 
-// These are the health warnings about [Atomic]. See docs/TYPED.md.
+// Atomic does nothing, because commands are atomic by default; see [New].
+func Atomic() Option { return Option{} }
+
+// These are the health warnings about atomic commands. See docs/TYPED.md.
 const (
 	warnNotAtomic = "not-atomic"
 	warnNotSmall  = "not-small"
@@ -36,7 +32,7 @@ const (
 func (r *runner) atomicWarnings() (all []bridge.Warning) {
 	if lacking := r.gate.Group().NotAtomic; lacking != nil {
 		all = append(all, bridge.Warning{Kind: warnNotAtomic, Text: fmt.Sprintf("failed commands are not rolled back, "+
-			"because the program of %v lacks typed.Atomic; finish the upgrade, or remove members that are gone", lacking)})
+			"because the program of %v has no atomic commands; finish the upgrade, or remove members that are gone", lacking)})
 	}
 	if field := r.savepoint.Oversized(); field != "" && r.app.atomic {
 		all = append(all, bridge.Warning{Kind: warnNotSmall, Text: fmt.Sprintf("%s has grown beyond %d MiB, and each "+

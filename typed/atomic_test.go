@@ -122,7 +122,7 @@ func requireWouldPanic(t *testing.T, err error) {
 
 func TestAtomicCommandThatFailsChangesNothing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h := t.Context(), newHall(typed.Atomic())
+		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 3, h.NewMachine, quiet)
 		g.Crash("n3") // it never reports its program, which must not turn the rollback off
 		must(h.put.Do(ctx, g.Node("n1"), freeSeats("a", "b")))
@@ -142,7 +142,7 @@ func TestAtomicCommandThatFailsChangesNothing(t *testing.T) {
 
 func TestCommandThatWouldPanicIsNotAppended(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h, log := t.Context(), newHall(typed.Atomic()), new(warnings)
+		ctx, h, log := t.Context(), newHall(), new(warnings)
 		g := rafttest.New(t, 3, h.NewMachine, rafttest.WithOptions(func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
 		}))
@@ -182,7 +182,7 @@ func TestTrialSeesCommandsThatHaveCompleted(t *testing.T) {
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				ctx, h := t.Context(), newHall(typed.Atomic())
+				ctx, h := t.Context(), newHall()
 				g := rafttest.New(t, 3, h.NewMachine, quiet)
 				must(h.put.Do(ctx, g.Node("n1"), freeSeats("gone")))
 				time.Sleep(2 * time.Second)
@@ -214,7 +214,7 @@ func TestTrialSeesCommandsThatHaveCompleted(t *testing.T) {
 
 func TestRetryGetsItsFirstResultAlthoughItWouldPanicNow(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h := t.Context(), newHall(typed.Atomic())
+		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 1, h.NewMachine, quiet)
 		n, hold := g.Node("n1"), hallHold{User: "ann", Seats: []string{"a"}}
 		must(h.put.Do(ctx, n, freeSeats("a")))
@@ -240,7 +240,7 @@ func TestRetryGetsItsFirstResultAlthoughItWouldPanicNow(t *testing.T) {
 
 func TestTrialDoesNotMakeNoForwardWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h := t.Context(), newHall(typed.Atomic())
+		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 3, h.NewMachine, quiet)
 		leader, cmd := g.Leader(), h.put.Encode(freeSeats("a"))
 		follower := g.Node(threeIDs[int(leader[1]-'0')%3])
@@ -264,7 +264,7 @@ func TestTrialDoesNotMakeNoForwardWait(t *testing.T) {
 
 func TestAlarmThatWouldPanicShowsInTheHealthReport(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h := t.Context(), newHall(typed.Atomic())
+		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 3, h.NewMachine, quiet)
 		n := leaderOf(g)
 		must(h.put.Do(ctx, n, freeSeats("a", "b")))
@@ -286,7 +286,7 @@ func TestAlarmThatWouldPanicShowsInTheHealthReport(t *testing.T) {
 
 func TestOptingInToAtomicInARollingUpgrade(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, old, next := t.Context(), newHall(), newHall(typed.Atomic())
+		ctx, old, next := t.Context(), newHall(typed.NoRollback()), newHall()
 		g := newReleases(t, old.NewMachine)
 		must(old.put.Do(ctx, g.Node("n1"), freeSeats("taken", "1", "2", "3", "4")))
 		must(old.hold.Do(ctx, g.Node("n1"), hallHold{User: "ann", Seats: []string{"taken"}}))
@@ -303,9 +303,9 @@ func TestOptingInToAtomicInARollingUpgrade(t *testing.T) {
 			want[seat] = "bob" // as on the members that can't roll back
 			_, err := next.hold.Do(ctx, g.Node("n3"), hallHold{Seats: []string{"missing"}})
 			requireWouldPanic(t, err)
-			require.ErrorIs(t, submitted(g.Node("n3"), next.put.Encode(nil)), raft.ErrVersion)
+			require.NoError(t, submitted(g.Node("n3"), next.put.Encode(nil)))
 		}
-		require.Contains(t, warning(g.Node("n3"), "not-atomic"), "[n1 n2] lacks typed.Atomic")
+		require.Contains(t, warning(g.Node("n3"), "not-atomic"), "[n1 n2] has no atomic commands")
 		require.Equal(t, want, must(old.holders.Do(ctx, g.Node("n1"), none{})))
 
 		g.deploy(next.NewMachine, "n1", "n2")
@@ -327,7 +327,7 @@ func TestSmallFieldThatGrowsShowsInTheHealthReport(t *testing.T) {
 	type list struct {
 		Numbers []int64 `codec:",small"`
 	}
-	app := typed.New[list](typed.Atomic())
+	app := typed.New[list]()
 	resize := typed.Command(app, "resize", func(l *list, _ raft.Entry, n int) (none, error) {
 		l.Numbers = make([]int64, n)
 		return none{}, nil
@@ -347,7 +347,7 @@ func TestSmallFieldThatGrowsShowsInTheHealthReport(t *testing.T) {
 
 func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h := t.Context(), newHall()
+		ctx, h := t.Context(), newHall(typed.NoRollback())
 		g := rafttest.New(t, 1, h.NewMachine, quiet)
 		for range 5 {
 			must(h.put.Do(ctx, g.Node("n1"), freeSeats("a")))
@@ -375,7 +375,7 @@ func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 }
 
 func TestFixThatReturnsAnErrorStopsNoOlderMember(t *testing.T) {
-	buggy, fixed := newHall(typed.Atomic()), typed.New[hall](typed.Atomic(), typed.Errors(errSeatTaken))
+	buggy, fixed := newHall(), typed.New[hall](typed.Errors(errSeatTaken))
 	put := typed.Command(fixed, "put", (*hall).Put)
 	hold := typed.Command(fixed, "hold", func(h *hall, e raft.Entry, hold hallHold) (raft.Index, error) {
 		if seat, _ := h.Seats.Get(hold.Seats[0]); seat == nil {
@@ -408,7 +408,7 @@ func TestFixThatReturnsAnErrorStopsNoOlderMember(t *testing.T) {
 }
 
 func TestAlarmThatIsFixedWithSinceStopsNoOlderMember(t *testing.T) {
-	buggy, fixed := newHall(typed.Atomic()), typed.New[hall](typed.Atomic())
+	buggy, fixed := newHall(), typed.New[hall]()
 	typed.Command(fixed, "put", (*hall).Put)
 	typed.Command(fixed, "hold", (*hall).Hold)
 	typed.Alarm(fixed, "expire", (*hall).NextExpiry, func(h *hall, _ raft.Entry) { h.Expires = typed.Map[int64, string]{} },
@@ -433,6 +433,6 @@ func TestAlarmThatIsFixedWithSinceStopsNoOlderMember(t *testing.T) {
 }
 
 func TestUnexportedIndexIsGuardedLikeAStoredMap(t *testing.T) {
-	app, _ := newAttic(typed.Atomic())
+	app, _ := newAttic()
 	require.Contains(t, panicOf(func() { atticOf(app.NewMachine()).index.Set(1, true) }), "changed outside a command")
 }

@@ -14,7 +14,7 @@ import (
 // BenchmarkAtomicWrite writes to a Map through the leader. Its allocations are those of all three members.
 func BenchmarkAtomicWrite(b *testing.B) {
 	type values struct{ All typed.Map[string, []byte] }
-	app := typed.New[values](typed.Atomic())
+	app := typed.New[values]()
 	putValue := typed.Command(app, "put", func(s *values, e raft.Entry, p put) (raft.Index, error) {
 		s.All.Set(p.Key, p.Value)
 		return e.Index, nil

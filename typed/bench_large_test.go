@@ -39,7 +39,7 @@ func BenchmarkLargeState(b *testing.B) {
 }
 
 func measureState[S any](b *testing.B, keys int, set func(s *S, key, value string)) {
-	app := typed.New[S]()
+	app := typed.New[S](typed.NoRollback())
 	fill := typed.Command(app, "fill", func(s *S, _ raft.Entry, _ none) (none, error) {
 		for i := range keys {
 			set(s, fmt.Sprintf("key/%08x", uint32(i)*2654435761), strings.Repeat("v", 100))

@@ -77,7 +77,7 @@ func BenchmarkWrites(b *testing.B) {
 }
 
 func compareWrites(b *testing.B, clients int) {
-	app := typed.New[store]()
+	app := typed.New[store](typed.NoRollback())
 	putValue := typed.Command(app, "put", (*store).Put)
 	ctx, value := b.Context(), make([]byte, 100)
 	plain := startThree(b, func() fsm.StateMachine {

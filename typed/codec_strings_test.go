@@ -37,7 +37,7 @@ var registerEdits = map[string]func(s *register, name string){
 
 // lossesAfterCutting stores the first five bytes of a name, and returns the warnings after a snapshot.
 func lossesAfterCutting(t *testing.T, name string, edit func(*register, string), opts ...typed.Option) []string {
-	app := typed.New[register](opts...)
+	app := typed.New[register](append(opts, typed.NoRollback())...)
 	enter := typed.Command(app, "enter", func(s *register, _ raft.Entry, name string) (none, error) {
 		edit(s, name[:5])
 		return none{}, nil
@@ -86,7 +86,7 @@ func TestArgumentThatIsNotUTF8IsStillAccepted(t *testing.T) {
 		Name string
 		From url.URL
 	}
-	app := typed.New[register](typed.Codec(json.Marshal, json.Unmarshal))
+	app := typed.New[register](typed.NoRollback(), typed.Codec(json.Marshal, json.Unmarshal))
 	enter := typed.Command(app, "enter", func(s *register, _ raft.Entry, v visit) (string, error) {
 		s.Last = v.Name
 		return s.Last, nil

@@ -30,9 +30,8 @@ type CommandOf[A, R any] struct {
 // the clock, and don't depend on the order of a map. The entry's Index is a unique id; its Data is
 // nil. The state may keep the argument, and the result may be a part of the state.
 //
-// To refuse the command, f returns an error, and the caller gets that with a zero result. With the option [Atomic], the
-// changes of a refused command are rolled back, and a command that would panic fails before it enters the log. Without
-// the option nothing is rolled back, and a panic stops every member at that entry until it runs a corrected program.
+// To refuse the command, f returns an error, and the caller gets that with a zero result. The changes of a refused command
+// are rolled back, and a command that would panic fails before it enters the log, unless the application has [NoRollback].
 //
 // Command panics if A or R would not survive encoding, or if the name is taken.
 func Command[S, A, R any](
@@ -72,7 +71,7 @@ func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
 // Use it in a rafttest.Model, or with node.Node.FollowLog. The log also contains commands that returned an error, and
 // each retry of a command with a [Key].
 //
-// Decode returns false for an [Atomic] command that failed on trial, because such an entry only records
+// Decode returns false for a command that failed on trial, because such an entry only records
 // the failure.
 func (c *CommandOf[A, R]) Decode(cmd []byte) (arg A, ok bool) {
 	if !c.method.decodeCommand(cmd, &arg) {

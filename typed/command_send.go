@@ -43,8 +43,8 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
-		// Forward the command without the flag for the [Atomic] option, which a leader would refuse if its program
-		// lacks that option. A leader that has the option sets the flag again itself.
+		// Forward the command without the atomic flag, which a leader would refuse if its program has no
+		// atomic commands. Any other leader sets the flag again itself.
 		c.Atomic = false
 		err = m.checkRouter(r)
 	}

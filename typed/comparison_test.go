@@ -44,7 +44,7 @@ func lastComparison(g *rafttest.Group) raft.Verification {
 type jobList struct{ Jobs []string }
 
 func newJobList(opts ...typed.Option) (*typed.App[jobList], *typed.CommandOf[string, none]) {
-	app := typed.New[jobList](opts...)
+	app := typed.New[jobList](append(opts, typed.NoRollback())...)
 	return app, typed.Command(app, "push", func(s *jobList, _ raft.Entry, job string) (none, error) {
 		s.Jobs = append(s.Jobs, job)
 		return none{}, nil
@@ -160,7 +160,7 @@ func (g *gobbed) UnmarshalBinary(b []byte) error {
 
 func TestAnUnstableEncodingRaisesNoFalseAlarm(t *testing.T) {
 	type state struct{ Seen gobbed }
-	app := typed.New[state]()
+	app := typed.New[state](typed.NoRollback())
 	see := typed.Command(app, "see", func(s *state, _ raft.Entry, n int) (none, error) {
 		for i := range n {
 			s.Seen[fmt.Sprint(i)] = true

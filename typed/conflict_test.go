@@ -130,7 +130,7 @@ func TestLeadingCanaryDoesNotEnforceAUniqueIndexOnItsNewField(t *testing.T) {
 
 // staffRelease returns a program that stores people of the type V. Its index is unique, unless fields is empty.
 func staffRelease[I, V any](name, fields string, opts ...typed.Option) (func() fsm.StateMachine, *typed.CommandOf[string, none]) {
-	app := typed.New[chores[int, V]](typed.Atomic())
+	app := typed.New[chores[int, V]]()
 	if fields != "" {
 		people := func(s *chores[int, V]) *typed.Map[int, V] { return &s.All }
 		typed.Index[I](app, name, people, fields, append(opts, typed.Unique())...)
@@ -199,10 +199,10 @@ func takes[A any](name string, opts ...typed.Option) (func() fsm.StateMachine, *
 func TestHealthNamesTheMemberThatHasDroppedWhatACallNeeds(t *testing.T) {
 	slow.Test(t)
 	type payment struct{ Cents int64 }
-	old, pay := takes[payment]("pay", typed.Atomic())
-	renamed, charge := takes[payment]("charge", typed.Atomic())
-	shorter, _ := takes[none]("pay", typed.Atomic())
-	narrower, _ := takes[struct{ Cents int8 }]("pay", typed.Atomic())
+	old, pay := takes[payment]("pay")
+	renamed, charge := takes[payment]("charge")
+	shorter, _ := takes[none]("pay")
+	narrower, _ := takes[struct{ Cents int8 }]("pay")
 	for name, canary := range map[string]func() fsm.StateMachine{"a command": renamed, "a field": shorter, "a range": narrower} {
 		for _, leader := range []int{0, 2} {
 			bubble.Run(t, fmt.Sprint(name, " under leader ", leader), func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 //	device, err := typed.Call(app, &r, (*Registry).Register, raft.Entry{}, Device{Serial: "A7"})
 //
 // Unlike a plain call of the method, it fails with [ErrDuplicate] if the method leaves a duplicate in a [Unique] index.
-// In an [Atomic] application, it also rolls the state back after an error or a panic. Never use it inside a command.
+// Unless the application has [NoRollback], it also rolls the state back after an error or a panic. Never use it inside a command.
 func Call[S, A, R any](app *App[S], state *S, command func(*S, raft.Entry, A) (R, error), e raft.Entry, arg A) (R, error) {
 	app.registry.state.MakeMaps(state)
 	// Duplicates that the test has stored by itself are not the command's.

@@ -50,7 +50,7 @@ type (
 )
 
 func newGuild() guildApp {
-	app := typed.New[guild](typed.Atomic())
+	app := typed.New[guild]()
 	byMail := typed.Index[string](app, "mail", func(r *guild) *typed.Map[string, person] { return &r.People }, "Mail", typed.Unique())
 	join := typed.Command(app, "join", func(r *guild, _ raft.Entry, j joining) (_ int, err error) {
 		defer func() {

@@ -40,7 +40,7 @@ type (
 const gaugeCount = 200
 
 func gaugesOnDisk(t *testing.T) (*kvtest.Disk, fsm.StateMachine) {
-	app := typed.New[gauges]()
+	app := typed.New[gauges](typed.NoRollback())
 	typed.Index[int32](app, "level", func(g *gauges) *typed.Map[gaugeKey, gaugeValue] { return &g.Readings }, "Level")
 	add := typed.Command(app, "add", func(g *gauges, _ raft.Entry, i int) (none, error) {
 		key := gaugeKey{Site: fmt.Sprint("s\x00", i%3)[:i%4], Slot: uint16(i), Tag: [2]byte{0, byte(i % 2)}}
@@ -91,18 +91,18 @@ func TestAnotherReleaseOpensTheDiskAsItWouldRestoreASnapshot(t *testing.T) {
 		rewrites bool
 		problem  string
 	}{
-		"more fields":     {program: typed.New[state[gaugeKey, moreFields, names, plain]]()},
-		"wider keys":      {program: typed.New[state[gaugeKey, gaugeValue, typed.Map[uint64, string], plain]]()},
-		"signed keys":     {program: typed.New[state[gaugeKey, gaugeValue, typed.Map[int64, string], plain]](), rewrites: true},
-		"a wider float":   {program: typed.New[state[gaugeKey, widerRatio, names, plain]](), rewrites: true},
-		"pointers":        {program: typed.New[state[gaugeKey, *gaugeValue, names, plain]](), rewrites: true},
-		"other keys":      {program: typed.New[state[otherKey, gaugeValue, names, plain]](), rewrites: true},
-		"to a Map":        {program: typed.New[state[gaugeKey, gaugeValue, names, typed.Map[string, int]]](), rewrites: true},
-		"to a Go map":     {program: typed.New[state[gaugeKey, gaugeValue, map[uint32]string, plain]]()},
-		"a removed field": {program: typed.New[state[gaugeKey, struct{ Level int32 }, names, plain]](), problem: `no field "Ratio"`},
-		"narrower keys":   {program: typed.New[state[gaugeKey, gaugeValue, typed.Map[uint8, string], plain]](), problem: "does not fit"},
-		"merged keys":     {program: typed.New[state[struct{ Site string }, gaugeValue, names, plain]](), problem: "no field"},
-		"a removed Map":   {program: typed.New[struct{ Plain plain }](), problem: `no field "Names"`},
+		"more fields":     {program: typed.New[state[gaugeKey, moreFields, names, plain]](typed.NoRollback())},
+		"wider keys":      {program: typed.New[state[gaugeKey, gaugeValue, typed.Map[uint64, string], plain]](typed.NoRollback())},
+		"signed keys":     {program: typed.New[state[gaugeKey, gaugeValue, typed.Map[int64, string], plain]](typed.NoRollback()), rewrites: true},
+		"a wider float":   {program: typed.New[state[gaugeKey, widerRatio, names, plain]](typed.NoRollback()), rewrites: true},
+		"pointers":        {program: typed.New[state[gaugeKey, *gaugeValue, names, plain]](typed.NoRollback()), rewrites: true},
+		"other keys":      {program: typed.New[state[otherKey, gaugeValue, names, plain]](typed.NoRollback()), rewrites: true},
+		"to a Map":        {program: typed.New[state[gaugeKey, gaugeValue, names, typed.Map[string, int]]](typed.NoRollback()), rewrites: true},
+		"to a Go map":     {program: typed.New[state[gaugeKey, gaugeValue, map[uint32]string, plain]](typed.NoRollback())},
+		"a removed field": {program: typed.New[state[gaugeKey, struct{ Level int32 }, names, plain]](typed.NoRollback()), problem: `no field "Ratio"`},
+		"narrower keys":   {program: typed.New[state[gaugeKey, gaugeValue, typed.Map[uint8, string], plain]](typed.NoRollback()), problem: "does not fit"},
+		"merged keys":     {program: typed.New[state[struct{ Site string }, gaugeValue, names, plain]](typed.NoRollback()), problem: "no field"},
+		"a removed Map":   {program: typed.New[struct{ Plain plain }](typed.NoRollback()), problem: `no field "Names"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk, old := gaugesOnDisk(t)
@@ -116,7 +116,7 @@ func TestAnotherReleaseOpensTheDiskAsItWouldRestoreASnapshot(t *testing.T) {
 				require.ErrorContains(t, want, c.problem)
 				require.ErrorContains(t, err, c.problem)
 				require.ErrorIs(t, err, raft.ErrFormat)
-				require.Equal(t, before, digestOf(must(openOn(t, disk, typed.New[gauges]()))), "the data is intact")
+				require.Equal(t, before, digestOf(must(openOn(t, disk, typed.New[gauges](typed.NoRollback())))), "the data is intact")
 				return
 			}
 			require.NoError(t, err)
@@ -136,7 +136,7 @@ func TestAnIndexOnDiskIsBuiltOnceAndDeletedWithItsDeclaration(t *testing.T) {
 		Plain    map[string]int `codec:",small"`
 	}
 	readings := func(s *state) *typed.Map[gaugeKey, gaugeValue] { return &s.Readings }
-	renamed, unique := typed.New[state](), typed.New[state](typed.Atomic())
+	renamed, unique := typed.New[state](), typed.New[state]()
 	typed.Index[int64](renamed, "height", readings, "Level")
 	byLevel := typed.Index[int32](unique, "level", readings, "Level", typed.Unique())
 	disk, m := gaugesOnDisk(t)

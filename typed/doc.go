@@ -8,7 +8,7 @@
 //	func (q *Queue) List(f Filter) ([]Job, error)                      { ... }
 //
 //	var (
-//		app     = typed.New[Queue](typed.Isolated()) // methods touch only their state, in one goroutine; failures roll back
+//		app     = typed.New[Queue]()
 //		enqueue = typed.Command(app, "enqueue", (*Queue).Enqueue)
 //		list    = typed.Query(app, "list", (*Queue).List)
 //	)
@@ -25,7 +25,7 @@
 //
 // # Names by task
 //
-//   - Declare the application: [New], with the options [Errors] and [Isolated], which includes [Atomic]; then [Command],
+//   - Declare the application: [New], with the options [Errors], [Isolated] and [NoRollback]; then [Command],
 //     [Query] and [TimedQuery].
 //   - Keep the state: [Map], and [Index] with the options [Unique] and [Where]. Read both by a [Range], which [Equal],
 //     [Prefix] and [Leading] make, or one [Page] at a time. [Rebuild] derives fields that are not stored, and [Codec]
@@ -48,7 +48,7 @@
 // and [Query] panic for a type that would not survive, such as one with an unexported field or an
 // interface, and say what to do.
 //
-// Keep a collection in a [Map]: it is ordered, [Atomic] can roll it back cheaply, and its snapshots don't block
+// Keep a collection in a [Map]: it is ordered, a failed command is rolled back cheaply, and its snapshots don't block
 // commands. To find its values by their fields, or to keep a field unique, declare an [Index]. If the Maps may outgrow the
 // memory, set node.Options.State, which keeps them on disk.
 //

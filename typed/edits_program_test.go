@@ -118,7 +118,7 @@ func (s choreSource) build() choreRelease { return choreTypes[s.types](s) }
 
 func buildChores[K comparable, V any](source choreSource) choreRelease {
 	type state = chores[K, V]
-	app := typed.New[state](typed.Atomic())
+	app := typed.New[state]()
 	declare := func(name, definition string, opts ...typed.Option) *typed.IndexOf[string, state, K, V] {
 		field, ifSet := strings.CutSuffix(definition, " if set")
 		if _, exists := reflect.TypeFor[V]().FieldByName(field); !exists {

@@ -14,8 +14,8 @@ import (
 
 // Scheduler starts each task at its time, and again until a worker reports success.
 type Scheduler struct {
-	Tasks  map[string]Task
-	Starts typed.Log[int] // the outbox: the key is the task, and the value counts its attempts
+	Tasks  map[string]Task `codec:",small"`
+	Starts typed.Log[int]  // the outbox: the key is the task, and the value counts its attempts
 }
 
 type Task struct {

@@ -52,7 +52,7 @@ func (s savedLines) Save(_ context.Context, w fsm.SnapshotWriter) error {
 
 // A large state has its own Snapshot and Restore, so that commands don't wait while it is encoded.
 func ExampleNew_largeState() {
-	app := typed.New[Journal]()
+	app := typed.New[Journal](typed.NoRollback())
 	appendLine := typed.Command(app, "append", (*Journal).Append)
 
 	ctx := context.Background()

@@ -52,7 +52,7 @@ func (b *Bank) Balance(name string) (int, error) {
 }
 
 var (
-	bank    = typed.New[Bank](typed.Isolated())
+	bank    = typed.New[Bank]()
 	pay     = typed.Command(bank, "pay", (*Bank).Pay, typed.Errors(ErrFunds))
 	balance = typed.Query(bank, "balance", (*Bank).Balance)
 )

@@ -35,7 +35,7 @@ func golden(t *testing.T, name string, now []byte) []byte {
 }
 
 func TestGoldenFiles(t *testing.T) {
-	ctx, q := t.Context(), newQueue(typed.KeyLimits(time.Hour, 1000, 100))
+	ctx, q := t.Context(), newQueue(typed.NoRollback(), typed.KeyLimits(time.Hour, 1000, 100))
 	d := newDirect(t, q.NewMachine())
 	for _, cmd := range [][]byte{
 		golden(t, "command", q.enqueue.Encode("one")),
@@ -79,7 +79,7 @@ func TestGoldenValues(t *testing.T) {
 	want := values{Embedded{true}, []int64{0, -1, -33, 200, -1 << 15, 1 << 16, -1 << 40, 1 << 40},
 		map[uint8]float64{200: -0.5, 1: 1e100}, 1.5, [][]byte{nil, {}, {1}}, [2]byte{0, 1},
 		[]time.Time{{}, time.Unix(1e9, 5).UTC()}, new(0), netip.IPv6Loopback(), ""}
-	set := typed.Command(typed.New[none](), "set",
+	set := typed.Command(typed.New[none](typed.NoRollback()), "set",
 		func(*none, raft.Entry, values) (none, error) { return none{}, nil })
 	got, ok := set.Decode(golden(t, "command-values", set.Encode(want)))
 	require.True(t, ok)
@@ -200,7 +200,7 @@ func FuzzReply(f *testing.F) {
 }
 
 func TestGoldenAtomicCommands(t *testing.T) {
-	h := newHall(typed.Atomic())
+	h := newHall()
 	m := h.NewMachine()
 	hold := h.hold.Encode(hallHold{User: "ann", Seats: []string{"a", "a"}}, typed.Key("k"))
 	applyAt(m, 1, h.put.Encode(freeSeats("a")))

@@ -125,7 +125,7 @@ func TestEditThatIsTooLargeToCheckStopsNoOldMember(t *testing.T) {
 	slow.Test(t)
 	s := largeShops[fields10000](1)
 	addCommands[fields1000[string]](s.app2, "more", 1)
-	_, unchanged := takes[*int]("other0")
+	_, unchanged := takes[*int]("other0", typed.NoRollback())
 	bubble.Test(t, func(t *testing.T) {
 		g := startCrew(t, s.app1.NewMachine, 0)
 		g.start(s.app2.NewMachine, 2)

@@ -37,7 +37,7 @@ type IndexOf[I, S any, K mapKey, V any] struct {
 //     the same order. Give them the same names too, so that Index notices when their order changes.
 //   - If a field is a slice, or is in the elements of one, the value has a key for each element. An index can have only
 //     one slice. Each of those keys holds a copy of the other fields and of the Map's key. If these have more than 256
-//     bytes, and their copies more than 1 MiB, an [Atomic] command is refused like one that panics.
+//     bytes, and their copies more than 1 MiB, an atomic command is refused like one that panics.
 //   - If a field is a nil pointer, or is behind one, the value has no key. [Where] leaves out other values.
 //
 // The fields may have the types that the keys of a Map may have, or be a []byte or a type with MarshalBinary, which are
@@ -63,7 +63,7 @@ func Index[I, S any, K mapKey, V any](
 
 // Unique is an option of [Index] that lets only one value have each key. A command that would leave a duplicate fails
 // as a whole, with [ErrDuplicate]. Only the state at the command's end counts, so two values can swap their keys. The
-// application needs the option [Atomic].
+// application can't have the option [NoRollback].
 //
 // The leader checks commands before they enter the log. So in the rolling upgrade that adds the option, rely on it only
 // when all members are upgraded. Duplicates that are stored by then stay, and node.Node.Health warns about them.

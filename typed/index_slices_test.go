@@ -68,7 +68,7 @@ func TestLoopThatRemovesKeysVisitsEachValueOnce(t *testing.T) {
 func TestCommandThatWouldMakeAnIndexHugeIsRefused(t *testing.T) {
 	slow.Test(t)
 	type ownerAndTag struct{ Owner, Tag string }
-	app := typed.New[album](typed.Atomic())
+	app := typed.New[album]()
 	typed.Index[ownerAndTag](app, "tag", wholeAlbum, "Owner, Tags")
 	set := typed.Command(app, "set", func(a *album, _ raft.Entry, p photo) (none, error) {
 		a.Set(p.Name, p)

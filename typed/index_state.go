@@ -30,7 +30,7 @@ func (r *registry) addIndex(spec pack.IndexSpec, state any, m reflect.Value, opt
 	case !found:
 		return nil, nil, errors.New("the function must return the address of a stored field of the state")
 	case o.unique && !r.atomic:
-		return nil, nil, errors.New("Unique needs the option typed.Atomic of typed.New, to roll a failed command back")
+		return nil, nil, errors.New("Unique has to roll a failed command back, so it excludes the option typed.NoRollback of typed.New")
 	}
 	spec.Unique, spec.Where = o.unique, o.where
 	index, err := pack.CompileIndex(spec)

@@ -54,7 +54,7 @@ func (r *roster) put(_ raft.Entry, all []player) (int, error) {
 
 // newRoster returns a release with an index "login" of the given field, or without an index if field is empty.
 func newRoster(field string, opts ...typed.Option) rosterApp {
-	app := typed.New[roster](typed.Atomic())
+	app := typed.New[roster]()
 	if field != "" {
 		typed.Index[string](app, "login", players, field, opts...)
 	}
@@ -200,7 +200,7 @@ func TestCanaryThatDropsAFieldLeavesItsUniqueIndexInForce(t *testing.T) {
 		Players typed.Map[string, struct{ Name, Nick string }]
 	}
 	bubble.Test(t, func(t *testing.T) {
-		unique, canary := newRoster("Mail", typed.Unique()), typed.New[mailless](typed.Atomic())
+		unique, canary := newRoster("Mail", typed.Unique()), typed.New[mailless]()
 		typed.Command(canary, "put", func(*mailless, raft.Entry, []player) (int, error) { return 0, nil })
 		g := newReleases(t, unique.NewMachine)
 		require.NoError(t, unique.give(t, g.Node("n1"), "ann", "a@"))
@@ -277,7 +277,7 @@ func TestIndexIsRefusedWhereItWouldNotWork(t *testing.T) {
 		tagAndName struct{ Tag, Name string }
 	)
 	records := func(s *state) *typed.Map[int, record] { return &s.Records }
-	app := func() *typed.App[state] { return typed.New[state]() }
+	app := func() *typed.App[state] { return typed.New[state](typed.NoRollback()) }
 	index := func(fields string, opts ...typed.Option) func() {
 		return func() { typed.Index[string](app(), "x", records, fields, opts...) }
 	}
@@ -300,7 +300,7 @@ func TestIndexIsRefusedWhereItWouldNotWork(t *testing.T) {
 		{`the key has the field Name in the place of "Tags"`, func() { typed.Index[tagAndName](app(), "x", records, "Name, Tags") }},
 		{`Where("Home") needs a field`, index("Name", typed.Where("Home"))},
 		{`Where("Ports.UDP") needs a field`, index("Name", typed.Where("!Ports.UDP"))},
-		{"Unique needs the option typed.Atomic", index("Name", typed.Unique())},
+		{"excludes the option typed.NoRollback", index("Name", typed.Unique())},
 		{"Since is an option of Command", index("Name", typed.Since(2))},
 		{"Unique is an option of Index", func() { typed.New[state](typed.Unique()) }},
 		{"the address of a stored field", of(func(s *state) *typed.Map[int, record] { return &s.Derived })},

@@ -1,6 +1,6 @@
 package typed
 
-// Isolated is an option of [New] that includes [Atomic], and declares that commands and queries touch nothing but their
+// Isolated is an option of [New] that declares that commands and queries touch nothing but their
 // state and their arguments. They change no other variable, do no I/O, and don't pass the state to another goroutine. The
 // library may then run them side by side, on copies of the state whose cost does not grow with a [Map] or a [Log]:
 //
@@ -12,11 +12,11 @@ package typed
 // A running query keeps alive what commands have replaced since it began. If 16 such states of a member are over a second
 // old, a further query that takes that long fails with raft.ErrBusy. A watch that has yielded a result tries again.
 //
-// The option stores and sends nothing that Atomic does not, so a rolling restart may replace either with the other. To
+// The option stores and sends nothing, so a rolling restart may add or remove it. It excludes [NoRollback]. To
 // check the declaration, run tests of package rafttest with the race detector.
 func Isolated() Option {
 	return Option{"Isolated", []usage{forNew}, func(o *options) error {
-		o.atomic, o.isolated = true, true
+		o.isolated = true
 		return nil
 	}}
 }

@@ -246,7 +246,7 @@ func TestIsolatedQueriesKeepAtMostSixteenOldStates(t *testing.T) {
 }
 
 func TestIsolatedStoresAndSendsWhatAtomicDoes(t *testing.T) {
-	atomic, isolated := newCensus(typed.Atomic()), newCensus(typed.Isolated())
+	atomic, isolated := newCensus(), newCensus(typed.Isolated())
 	a, b := atomic.NewMachine(), isolated.NewMachine()
 	require.NoError(t, errors.Join(applyError(a, atomic.add.Encode(3)), applyError(b, isolated.add.Encode(3))))
 

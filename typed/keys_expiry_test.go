@@ -208,7 +208,7 @@ func TestACommandThatHasMissedTheUpgradeIsSentAgain(t *testing.T) {
 
 // An atomic application must not say that a key is unused only because it has been forgotten.
 func TestAPanicOnTrialKnowsWhetherAnExpiringKeyIsUnused(t *testing.T) {
-	app := typed.New[struct{ Calls int }](typed.Atomic())
+	app := typed.New[struct{ Calls int }]()
 	once := typed.Command(app, "once", func(s *struct{ Calls int }, _ raft.Entry, _ none) (int, error) {
 		s.Calls++
 		return 1 / (2 - s.Calls), nil
@@ -230,7 +230,7 @@ func TestAPanicOnTrialKnowsWhetherAnExpiringKeyIsUnused(t *testing.T) {
 }
 
 func TestGoldenExpiringKeys(t *testing.T) {
-	ctx, q := t.Context(), newQueue()
+	ctx, q := t.Context(), newQueue(typed.NoRollback())
 	d := newDirect(t, q.NewMachine())
 	encoded := func(refusals int, key string, life time.Duration) []byte {
 		to := &delaying{refusals: refusals}

@@ -45,7 +45,7 @@ func (i issuer[A]) attempt(to typed.Target, owner string, key typed.DoOption) (s
 
 func TestRetryWithAnotherRandomFieldGetsTheFirstResult(t *testing.T) {
 	for name, opts := range map[string][]typed.Option{
-		"plain": nil, "atomic": {typed.Atomic()}, "json": {typed.Codec(json.Marshal, json.Unmarshal)},
+		"plain": {typed.NoRollback()}, "atomic": nil, "json": {typed.Codec(json.Marshal, json.Unmarshal)},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			i := newIssuer[NewToken](opts...)
@@ -132,7 +132,7 @@ func (f targetFunc) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) 
 }
 
 func TestGoldenCommandWithARequestHash(t *testing.T) {
-	i := newIssuer[NewToken]()
+	i := newIssuer[NewToken](typed.NoRollback())
 	d := newDirect(t, i.NewMachine())
 	recording := targetFunc(func(cmd []byte) (node.Result, error) {
 		return d.Apply(t.Context(), golden(t, "command-with-request", cmd))

@@ -21,7 +21,7 @@ import (
 
 func TestARetryGetsAnEqualResult(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, q := t.Context(), newQueue()
+		ctx, q := t.Context(), newQueue(typed.NoRollback())
 		g := rafttest.New(t, 3, q.NewMachine)
 		_, refused := q.claim.Do(ctx, g.Node("n1"), "ann", typed.Key("a"))
 		require.ErrorIs(t, refused, errEmpty)

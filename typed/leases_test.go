@@ -15,8 +15,8 @@ import (
 
 // Leases is a state that acts: its keys expire, and it has a feed of what has happened to them.
 type Leases struct {
-	Until   map[string]time.Time
-	Serial  int // of the last change
+	Until   map[string]time.Time `codec:",small"`
+	Serial  int                  // of the last change
 	Changes typed.Log[Change]
 }
 

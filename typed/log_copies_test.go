@@ -20,7 +20,7 @@ func keysIn(l *Log[int]) (keys string) {
 
 // Whether two copies share spare capacity differs between members, because of trials and restarts.
 func TestCopiesOfALogAreIndependent(t *testing.T) {
-	app := New[twoLogs](Atomic())
+	app := New[twoLogs]()
 	for length := range 10 {
 		var s twoLogs
 		run := func(outcome error, f func(e raft.Entry)) {

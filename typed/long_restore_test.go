@@ -55,7 +55,7 @@ type wharf struct {
 }
 
 var (
-	wharfApp  = typed.New[wharf](typed.Atomic())
+	wharfApp  = typed.New[wharf]()
 	fillWharf = typed.Command(wharfApp, "fill", func(d *wharf, _ raft.Entry, test string) (none, error) {
 		for i := range crates {
 			d.Crates.Set(i, crate(test+strings.Repeat(" ", 32<<10)))

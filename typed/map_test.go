@@ -66,7 +66,7 @@ func (c *mapCatalog) tag(e raft.Entry, t tagging) (int, error) {
 }
 
 func catalogs() (plain, ordered program, tag *typed.CommandOf[tagging, int]) {
-	before, after := typed.New[plainCatalog](), typed.New[mapCatalog]()
+	before, after := typed.New[plainCatalog](typed.NoRollback()), typed.New[mapCatalog](typed.NoRollback())
 	typed.Command(before, "tag", (*plainCatalog).tag)
 	return before, after, typed.Command(after, "tag", (*mapCatalog).tag)
 }
@@ -325,7 +325,7 @@ func TestAnEmbeddedMapIsAField(t *testing.T) {
 		embeds struct{ typed.Map[string, int] }
 		plain  struct{ Map map[string]int }
 	)
-	before, after := typed.New[plain](), typed.New[embeds]()
+	before, after := typed.New[plain](typed.NoRollback()), typed.New[embeds](typed.NoRollback())
 	typed.Command(before, "set", func(s *plain, _ raft.Entry, key string) (_ none, _ error) {
 		s.Map[key] = 1
 		return

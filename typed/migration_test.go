@@ -92,7 +92,7 @@ var (
 
 // TestChangeOfAStoredType follows the steps in docs/VERSIONS.md.
 func TestChangeOfAStoredType(t *testing.T) {
-	first := typed.New[firstPrices](typed.Atomic())
+	first := typed.New[firstPrices]()
 	set := typed.Command(first, "set", func(p *firstPrices, _ raft.Entry, price euroPrice) (none, error) {
 		p.Euros.Set(price.Item, price.Euros)
 		return none{}, nil

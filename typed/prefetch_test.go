@@ -95,7 +95,7 @@ func TestPrefetchNeedsTheOptionAndASlowDisk(t *testing.T) {
 		runs        int64
 	}{
 		"isolated":  {typed.Isolated(), time.Millisecond, count / 64 * time.Millisecond, 2 * count},
-		"atomic":    {typed.Atomic(), time.Millisecond, count * time.Millisecond, count},
+		"atomic":    {typed.Option{}, time.Millisecond, count * time.Millisecond, count},
 		"fast disk": {typed.Isolated(), 50 * time.Microsecond, count * 50 * time.Microsecond, count},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {

@@ -24,8 +24,8 @@ import (
 // The application of most tests. The golden files depend on it: only add to it.
 type (
 	Queue struct {
-		Jobs    []Job
-		Claimed map[string][]Job // by worker
+		Jobs    []Job            `codec:",small"`
+		Claimed map[string][]Job `codec:",small"` // by worker
 		Misses  int
 	}
 	Job struct {

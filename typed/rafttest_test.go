@@ -20,7 +20,9 @@ import (
 
 // Locks is a service of leases with fencing tokens.
 type (
-	Locks   struct{ Held map[string]Lease }
+	Locks struct {
+		Held map[string]Lease `codec:",small"`
+	}
 	Request struct {
 		Lock, Owner string
 		For         time.Duration
@@ -110,7 +112,7 @@ func TestChaosAlsoRepeatsCommandsWithoutTheirKeys(t *testing.T) {
 }
 
 func TestAStateThatSavesItself(t *testing.T) {
-	app := typed.New[Journal]()
+	app := typed.New[Journal](typed.NoRollback())
 	add := typed.Command(app, "append", (*Journal).Append)
 	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, app.NewMachine, quiet)
@@ -130,7 +132,7 @@ func (p *private) Restore(r fsm.SnapshotReader) error { return p.journal.Restore
 
 func TestAReleaseMayAddItsOwnSnapshot(t *testing.T) {
 	type plain struct{ Lines [][]byte }
-	before, after := typed.New[plain](), typed.New[Journal]()
+	before, after := typed.New[plain](typed.NoRollback()), typed.New[Journal](typed.NoRollback())
 	add := typed.Command(before, "append", func(p *plain, e raft.Entry, line []byte) (int, error) {
 		return (*Journal)(p).Append(e, line)
 	})
@@ -142,7 +144,7 @@ func TestAReleaseMayAddItsOwnSnapshot(t *testing.T) {
 	own := snapshotOf(d.machines[1])
 	require.ErrorIs(t, before.NewMachine().Restore(streamOf(own)), raft.ErrFormat)
 
-	other := typed.New[private]().NewMachine()
+	other := typed.New[private](typed.NoRollback()).NewMachine()
 	require.NotImplements(t, (*fsm.Digester)(nil), other)
 	require.NoError(t, other.Restore(streamOf(own)))
 	require.ErrorIs(t, other.Restore(streamOf(snapshotOf(d.machines[0]))), raft.ErrFormat)
@@ -161,7 +163,7 @@ func (f *failing) Fatal(args ...any) {
 
 // mistakeOf returns what rafttest says about a command.
 func mistakeOf[S any](t *testing.T, f func(*S, raft.Entry, string) (string, error)) string {
-	app := typed.New[S]()
+	app := typed.New[S](typed.NoRollback())
 	do := typed.Command(app, "do", f)
 	var test failing
 	bubble.Test(t, func(t *testing.T) {

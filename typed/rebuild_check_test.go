@@ -63,7 +63,7 @@ func TestRebuildForABackupRunsInSequenceWithCommands(t *testing.T) {
 		// outside mirrors the state, as a search index beside it would.
 		var outside, overlaps atomic.Int64
 		type counter struct{ N int64 }
-		app := typed.New[counter](typed.Rebuild(func(c *counter) {
+		app := typed.New[counter](typed.NoRollback(), typed.Rebuild(func(c *counter) {
 			outside.Store(c.N)
 			time.Sleep(100 * time.Millisecond)
 			overlaps.Add(outside.Load() - c.N)
@@ -95,7 +95,7 @@ func TestRebuildForABackupRunsInSequenceWithCommands(t *testing.T) {
 }
 
 func TestSameStateFindsAnIndexThatDiffersFromRebuild(t *testing.T) {
-	app, set := newPhonebook(typed.Atomic())
+	app, set := newPhonebook()
 	var test failing
 	bubble.Test(t, func(t *testing.T) {
 		test.TB = t

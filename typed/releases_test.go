@@ -42,7 +42,7 @@ type shops struct {
 }
 
 func newShops(gate ...typed.Option) (s shops) {
-	s.app1, s.app2 = typed.New[shop1](), typed.New[shop2]()
+	s.app1, s.app2 = typed.New[shop1](typed.NoRollback()), typed.New[shop2](typed.NoRollback())
 	s.order1 = typed.Command(s.app1, "order", func(s *shop1, _ raft.Entry, o order1) (order1, error) {
 		s.Orders = append(s.Orders, o)
 		return o, nil

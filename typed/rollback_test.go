@@ -185,8 +185,8 @@ func TestFailedCommandsLeaveNoTrace(t *testing.T) {
 }
 
 func testFailedCommandsLeaveNoTrace(t *testing.T, on storage) {
-	atomicApp, atomicDo := newAttic(typed.Atomic())
-	plainApp, plainDo := newAttic()
+	atomicApp, atomicDo := newAttic()
+	plainApp, plainDo := newAttic(typed.NoRollback())
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
@@ -235,8 +235,8 @@ func atticOf(m fsm.StateMachine) *attic {
 }
 
 func TestEntryDecidesWhetherItIsRolledBack(t *testing.T) {
-	atomicApp, _ := newAttic(typed.Atomic())
-	plainApp, plainDo := newAttic()
+	atomicApp, _ := newAttic()
+	plainApp, plainDo := newAttic(typed.NoRollback())
 	earlier := plainDo.Encode(chore{Seed: 1, Steps: 20, End: "fail"})
 	upgraded, original := atomicApp.NewMachine(), plainApp.NewMachine()
 	empty := snapshotOf(original)
@@ -251,25 +251,25 @@ func TestProgramThatCannotRollBackStopsOnlyIfItMust(t *testing.T) {
 	type indexed struct {
 		byName map[string]int `codec:"-"`
 	}
-	app := typed.New[indexed]()
+	app := typed.New[indexed](typed.NoRollback())
 	typed.Command(app, "do", func(s *indexed, _ raft.Entry, c chore) (int, error) {
 		if c.End == "fail" {
 			return 0, errors.New("it has failed")
 		}
 		return len(s.byName), nil
 	})
-	atomicApp, atomicDo := newAttic(typed.Atomic())
+	atomicApp, atomicDo := newAttic()
 	failing := atomicDo.Encode(chore{End: "fail"})
 
 	require.NoError(t, applyError(app.NewMachine(), atomicDo.Encode(chore{})))
 	require.NoError(t, applyError(app.NewMachine(), must(tried(atomicApp.NewMachine(), failing))))
 	err := applyError(app.NewMachine(), failing)
 	require.ErrorIs(t, err, raft.ErrFormat)
-	require.ErrorContains(t, err, "typed.Atomic has proposed it, but indexed.byName")
+	require.ErrorContains(t, err, "atomic commands has proposed it, but indexed.byName")
 }
 
 func TestTrialRefusesAStateThatCannotBeCopied(t *testing.T) {
-	app := typed.New[attic](typed.Atomic())
+	app := typed.New[attic]()
 	tie := typed.Command(app, "tie", func(a *attic, _ raft.Entry, _ none) (none, error) {
 		a.Chain = &link{}
 		a.Chain.Next = a.Chain
@@ -282,7 +282,7 @@ func TestTrialRefusesAStateThatCannotBeCopied(t *testing.T) {
 }
 
 func refusalOf[S any](opts ...typed.Option) string {
-	return panicOf(func() { typed.New[S](append(opts, typed.Atomic())...) })
+	return panicOf(func() { typed.New[S](opts...) })
 }
 
 func TestAtomicRefusesFieldsThatItCannotRollBack(t *testing.T) {
@@ -295,7 +295,7 @@ func TestAtomicRefusesFieldsThatItCannotRollBack(t *testing.T) {
 	)
 	_ = hiddenPart{}.cache
 	for want, got := range map[string]string{
-		".Seats is a map[string]int, which typed.Atomic would have to copy before each command: use a typed.Map[string, int], " +
+		".Seats is a map[string]int, which would have to be copied before each command: use a typed.Map[string, int], " +
 			"which is stored in the same way, or tag the field `codec:\",small\"`": refusalOf[struct{ Seats map[string]int }](),
 		"use a typed.Map, whose keys may be": refusalOf[struct{ Seats map[pair]int }](),
 		".In.Jobs is a []string":             refusalOf[struct{ In struct{ Jobs []string } }](),
@@ -310,13 +310,18 @@ func TestAtomicRefusesFieldsThatItCannotRollBack(t *testing.T) {
 		".Parts[].cache is a []int that is unexported or not stored": refusalOf[struct {
 			Parts []hiddenPart `codec:",small"`
 		}](),
-		"would lose whatever typed.Rebuild has derived": refusalOf[attic](typed.Rebuild(func(*attic) {})),
+		"would lose whatever typed.Rebuild has derived":             refusalOf[attic](typed.Rebuild(func(*attic) {})),
+		"must give up its own codec or snapshots, or tag the field": refusalOf[Journal](),
 		"make it a field of the state": refusalOf[struct {
 			Logs map[string]*typed.Log[int] `codec:",small"`
 		}](),
 	} {
 		require.Contains(t, got, want)
+		require.Contains(t, got, "Or pass the option typed.NoRollback()")
 	}
+	require.Equal(t, "<nil>", refusalOf[struct{ Seats map[string]int }](typed.NoRollback()))
+	require.Equal(t, "<nil>", refusalOf[int](typed.Atomic(), typed.Isolated()))
+	require.Contains(t, refusalOf[int](typed.Isolated(), typed.NoRollback()), "excludes NoRollback")
 	require.Equal(t, "<nil>", refusalOf[typed.Map[string, []int]]())
 	require.Equal(t, "<nil>", refusalOf[struct {
 		At    struct{ time.Time }

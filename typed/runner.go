@@ -34,7 +34,7 @@ type runner struct {
 	// onPanic, if not nil, is called for each panic that a trial logs. Package rafttest sets it through TypedOnPanic.
 	onPanic func(cmd []byte, value string, stack []byte)
 
-	// savepoint saves the state before each [Atomic] command, so that the command can be rolled back.
+	// savepoint saves the state before each atomic command, so that the command can be rolled back.
 	savepoint statetype.Savepoint
 	// running is the entry that is being applied, or whose command has panicked.
 	running raft.Entry
@@ -125,12 +125,12 @@ func (r *runner) run(s scope, e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 		return r.call(s, e, c, false)
 	}
 	if impossible := r.app.state.CheckRollback(); impossible != nil {
-		// This program is from before the application adopted [Atomic]. It rarely has anything to roll back, because a
+		// This program has the option [NoRollback]. It rarely has anything to roll back, because a
 		// command that fails its trial is not run again.
 		reply, err := r.call(s, e, c, false)
 		if err == nil && reply[0] == wire.ReplyRefusal {
 			return nil, fmt.Errorf("the command has returned an error and must be rolled back, because a release with "+
-				"typed.Atomic has proposed it, but %w", impossible)
+				"atomic commands has proposed it, but %w", impossible)
 		}
 		return reply, err
 	}

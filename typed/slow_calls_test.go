@@ -28,7 +28,7 @@ type errand struct {
 }
 
 var (
-	dawdlerApp = typed.New[dawdler](typed.Atomic())
+	dawdlerApp = typed.New[dawdler]()
 	doErrand   = typed.Command(dawdlerApp, "do", func(d *dawdler, _ raft.Entry, c errand) (int, error) {
 		time.Sleep(c.Takes)
 		d.Done++

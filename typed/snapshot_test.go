@@ -32,7 +32,7 @@ func TestASnapshotThatCantBeRestoredIsNotSaved(t *testing.T) {
 func TestTheDeepestArgumentFitsIntoTheState(t *testing.T) {
 	type post struct{ Replies []post }
 	type forum struct{ Threads map[string][]post }
-	app := typed.New[forum]()
+	app := typed.New[forum](typed.NoRollback())
 	add := typed.Command(app, "add", func(f *forum, _ raft.Entry, p post) (none, error) {
 		f.Threads["news"] = []post{p}
 		return none{}, nil

@@ -52,10 +52,10 @@ func TestAnEmbeddedSnapshotLosesNoField(t *testing.T) {
 	require.Contains(t, panicOf(func() { typed.New[account]() }), lost)
 	require.Contains(t, panicOf(func() { typed.New[nested]() }), lost)
 	require.Contains(t, panicOf(func() { typed.New[pointer]() }), "is nil when its Restore is called")
-	typed.New[ledger]()
-	typed.New[struct{ ledger }]()
+	typed.New[ledger](typed.NoRollback())
+	typed.New[struct{ ledger }](typed.NoRollback())
 
-	app := typed.New[guarded]()
+	app := typed.New[guarded](typed.NoRollback())
 	set := typed.Command(app, "set", func(g *guarded, _ raft.Entry, n int) (none, error) {
 		g.Scratch, g.balance = 1, n
 		return none{}, nil
@@ -73,7 +73,7 @@ func TestAMemberWarnsOfSharedMemory(t *testing.T) {
 		Rights  map[string]map[string]bool
 		Padding []*int
 	}
-	app := typed.New[roles]()
+	app := typed.New[roles](typed.NoRollback())
 	pad := typed.Command(app, "pad", func(r *roles, _ raft.Entry, n int) (none, error) {
 		r.Padding = make([]*int, n)
 		return none{}, nil
@@ -123,7 +123,7 @@ func (u *users) index() {
 }
 
 func TestRebuild(t *testing.T) {
-	app := typed.New[users](typed.Rebuild((*users).index))
+	app := typed.New[users](typed.NoRollback(), typed.Rebuild((*users).index))
 	join := typed.Command(app, "join", func(u *users, _ raft.Entry, one *user) (none, error) {
 		u.All, u.byMail[one.Mail] = append(u.All, one), one
 		return none{}, nil
@@ -148,7 +148,7 @@ func TestABackupForWhichRebuildPanicsIsRefused(t *testing.T) {
 	earlier, add := newShop[*user]()
 	d := newDirect(t, earlier.NewMachine())
 	must(add.Do(t.Context(), d, nil))
-	later := typed.New[shop[*user]](typed.Rebuild(func(s *shop[*user]) {
+	later := typed.New[shop[*user]](typed.NoRollback(), typed.Rebuild(func(s *shop[*user]) {
 		(&users{All: s.Orders}).index()
 	}))
 	err := later.NewMachine().(fsm.BackupChecker).CheckBackup(streamOf(snapshotOf(d.machines[0])))
@@ -157,7 +157,7 @@ func TestABackupForWhichRebuildPanicsIsRefused(t *testing.T) {
 
 func TestDataThatACodecLosesIsReported(t *testing.T) {
 	type site struct{ Home url.URL }
-	app := typed.New[site](typed.Codec(json.Marshal, json.Unmarshal))
+	app := typed.New[site](typed.NoRollback(), typed.Codec(json.Marshal, json.Unmarshal))
 	move := typed.Command(app, "move", func(s *site, _ raft.Entry, to url.URL) (none, error) {
 		s.Home, s.Home.User = to, url.User("ann")
 		return none{}, nil
@@ -200,7 +200,7 @@ type (
 )
 
 func newShop[O any]() (*typed.App[shop[O]], *typed.CommandOf[O, int]) {
-	app := typed.New[shop[O]]()
+	app := typed.New[shop[O]](typed.NoRollback())
 	return app, typed.Command(app, "order", func(s *shop[O], _ raft.Entry, o O) (int, error) {
 		s.Orders = append(s.Orders, o)
 		return len(s.Orders), nil

@@ -19,7 +19,7 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
-// This file implements the trials of [Atomic] applications. Before the leader appends a command, it runs the command
+// This file implements the trials of atomic commands. Before the leader appends a command, it runs the command
 // after those that are in flight, with the index and the time that the entry will have, and then undoes them all.
 //
 // That keeps panicking commands out of the log, where they would stop every member. Skipping a committed command is not
@@ -28,7 +28,7 @@ import (
 // Tries implements bridge.Machine.
 func (m describer) Tries(data string) bool { return m.app.catalog.Tries(data) }
 
-// Prepare implements bridge.Machine. It clears a command's flag for [Atomic] while some member lacks that option.
+// Prepare implements bridge.Machine. It clears a command's atomic flag while some member's program has no atomic commands.
 func (m *machine) Prepare(cmd []byte) (_ []byte, needsTrial bool) {
 	if !m.app.atomic || !wire.IsCommand(cmd) {
 		return cmd, false

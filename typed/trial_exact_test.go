@@ -62,9 +62,9 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 					require.Equal(t, onTrial[i], sum, "entry %d", i)
 				}
 				onTrial[i] = sum
-			}, typed.Atomic(), typed.KeyLimits(time.Minute, 6, 100))
+			}, typed.KeyLimits(time.Minute, 6, 100))
 			plain, _ := newMixer(func(raft.Index, uint64) {})
-			_, forgetful := newMixer(nil, typed.Atomic(), typed.KeyLimits(10*time.Second, 6, 100))
+			_, forgetful := newMixer(nil, typed.KeyLimits(10*time.Second, 6, 100))
 			leader, follower := on.machine(app), plain.NewMachine()
 			own, _ := bridge.GateOf("n1", leader)
 			other, _ := bridge.GateOf("n2", follower)

@@ -30,7 +30,7 @@ type napper struct {
 }
 
 func startNapper(t *testing.T) *napper {
-	g, app := &napper{}, typed.New[struct{ Naps int }](typed.Atomic())
+	g, app := &napper{}, typed.New[struct{ Naps int }]()
 	g.nap = typed.Command(app, "nap", func(s *struct{ Naps int }, _ raft.Entry, d time.Duration) (int, error) {
 		g.napping.Add(1)
 		defer g.napping.Add(-1)
@@ -137,10 +137,10 @@ func TestFailedCommandWithoutRoomForItsErrorIsRefused(t *testing.T) {
 	})
 }
 
-// A follower tries a command while its leader lacks typed.Atomic. The only key expires before the command is appended, which
+// A follower tries a command while its leader has typed.NoRollback. The only key expires before the command is appended, which
 // ends a retry's claim to its result, and makes room for another key.
 func TestEstimateCoversAKeyThatExpiresBeforeTheCommit(t *testing.T) {
-	app := typed.New[workshop](typed.Atomic(), typed.KeyLimits(time.Minute, 1, 100))
+	app := typed.New[workshop](typed.KeyLimits(time.Minute, 1, 100))
 	enqueue, cancel := typed.Command(app, "enqueue", (*workshop).Enqueue), typed.Command(app, "cancel", (*workshop).Cancel)
 	for _, key := range []string{"first", "second"} {
 		m, e := bridge.MachineOf(app.NewMachine()), raft.Entry{Term: 1, Time: time.Unix(1e9, 0)}

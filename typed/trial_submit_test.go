@@ -15,7 +15,7 @@ import (
 
 // startDivider starts a group that n1 leads. Its command adds to a divisor, and panics if the sum is zero.
 func startDivider(t *testing.T) (*rafttest.Group, *typed.CommandOf[int, int]) {
-	app := typed.New[int](typed.Atomic())
+	app := typed.New[int]()
 	divide := typed.Command(app, "divide", func(divisor *int, _ raft.Entry, add int) (int, error) {
 		*divisor += add
 		return 100 / *divisor, nil

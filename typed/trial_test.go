@@ -92,7 +92,7 @@ type workshopApp struct {
 
 // newWorkshop returns a release with the given method for cancel.
 func newWorkshop(cancel func(*workshop, raft.Entry, uint64) (int, error), opts ...typed.Option) workshopApp {
-	app := typed.New[workshop](typed.Atomic(), typed.Errors(errNoJob))
+	app := typed.New[workshop](typed.Errors(errNoJob))
 	typed.Alarm(app, "ring", (*workshop).NextTimer, (*workshop).Ring)
 	return workshopApp{app, typed.Command(app, "enqueue", (*workshop).Enqueue), typed.Command(app, "claim", (*workshop).Claim),
 		typed.Command(app, "cancel", cancel, opts...), typed.Command(app, "schedule", (*workshop).Schedule),
@@ -239,7 +239,7 @@ func TestWriteThroughAFollowerTakesTwoRoundTrips(t *testing.T) {
 	})
 }
 
-// untrying is a machine that tries no commands while it leads, like a program without typed.Atomic.
+// untrying is a machine that tries no commands while it leads, like a program with typed.NoRollback.
 type untrying struct{ bridge.Machine }
 
 func (m untrying) Unwrap() fsm.StateMachine { return m.Machine }

@@ -24,7 +24,7 @@ func TestTransferFailsNoAtomicCommand(t *testing.T) {
 		bubble.Run(t, name, func(t *testing.T) {
 			// Each of six callers counts up, and a command panics unless it has the next number.
 			type step struct{ Caller, Number int }
-			app := typed.New[[6]int](typed.Atomic())
+			app := typed.New[[6]int]()
 			count := typed.Command(app, "count", func(next *[6]int, _ raft.Entry, s step) (int, error) {
 				if s.Number != next[s.Caller] {
 					panic("a command is missing, repeated or out of order")

@@ -30,7 +30,7 @@ func TestErrorsOfMethods(t *testing.T) {
 		requireFails(t, err, typed.ErrRefused, raft.Committed)
 		require.ErrorIs(t, err, errEmpty)
 		require.EqualError(t, err, "ann: the queue is empty")
-		require.Equal(t, 1, must(q.all.Do(ctx, n, none{})).Misses, "nothing is rolled back")
+		require.Zero(t, must(q.all.Do(ctx, n, none{})).Misses, "the failed command is rolled back")
 
 		_, err = q.claim.Do(ctx, n, "")
 		requireFails(t, err, typed.ErrRefused, raft.Committed)
@@ -127,7 +127,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestPanics(t *testing.T) {
-	app := typed.New[[]int]()
+	app := typed.New[[]int](typed.NoRollback())
 	push := typed.Command(app, "push", func(s *[]int, _ raft.Entry, n int) (int, error) {
 		*s = append(*s, n)
 		return 1 / n, nil
@@ -165,7 +165,7 @@ func TestValuesThatCantBeEncoded(t *testing.T) {
 		Next *ring `codec:",unshared"`
 		Name picky
 	}
-	app := typed.New[ring]()
+	app := typed.New[ring](typed.NoRollback())
 	closeRing := typed.Command(app, "close", func(r *ring, _ raft.Entry, _ *ring) (*ring, error) {
 		r.Next = r
 		return r, nil
@@ -249,7 +249,7 @@ func TestMapsOfTheStateAreNeverNil(t *testing.T) {
 	type counts struct {
 		Of struct{ Names map[string]int }
 	}
-	app := typed.New[counts]()
+	app := typed.New[counts](typed.NoRollback())
 	count := typed.Command(app, "count", func(c *counts, _ raft.Entry, _ none) (int, error) {
 		c.Of.Names["ann"]++
 		defer func() { c.Of.Names = nil }()
@@ -270,7 +270,7 @@ func strictJSON(b []byte, v any) error {
 func TestCodec(t *testing.T) {
 	type total struct{ Sum *big.Int }
 	require.Contains(t, panicOf(func() { typed.New[total]() }), "is not exported")
-	typed.New[total](typed.Codec(json.Marshal, strictJSON))
+	typed.New[total](typed.NoRollback(), typed.Codec(json.Marshal, strictJSON))
 
 	q, packed := newQueue(typed.Codec(json.Marshal, strictJSON)), newQueue()
 	d := newDirect(t, q.NewMachine())

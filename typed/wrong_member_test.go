@@ -74,7 +74,7 @@ func startCashBoxes(t *testing.T, opts ...typed.Option) (*crew, []*cashApp) {
 
 func TestErrorOfOneDiskIsNoAnswerOfACommand(t *testing.T) {
 	slow.Test(t)
-	for name, opts := range map[string][]typed.Option{"plain": nil, "atomic": {typed.Atomic()}} {
+	for name, opts := range map[string][]typed.Option{"plain": {typed.NoRollback()}, "atomic": nil} {
 		for failing, role := range []string{"leader", "follower"} {
 			for cause, diskError := range map[string]error{
 				"EIO": &fs.PathError{Op: "write", Err: syscall.EIO}, "ErrDiskFull": raft.ErrDiskFull,
@@ -117,7 +117,7 @@ func lastError[T any](values iter.Seq2[T, error]) <-chan error {
 func TestDivergedMemberEndsItsWatchesAndFeeds(t *testing.T) {
 	for name, isBusy := range map[string]bool{"idle": false, "busy": true} {
 		bubble.Run(t, name, func(t *testing.T) {
-			g, apps := startCashBoxes(t)
+			g, apps := startCashBoxes(t, typed.NoRollback())
 			ctx, odd, app := t.Context(), g.nodes[1], apps[1]
 			watch, feed := lastError(app.sum.Watch(ctx, odd, none{})), lastError(app.paid.Follow(ctx, odd, "", ""))
 			time.Sleep(time.Second)
@@ -154,7 +154,7 @@ func divergeLeader(g *crew, damage func()) {
 
 func TestDivergedLeaderGivesNoVerdict(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		g, apps := startCashBoxes(t, typed.Atomic())
+		g, apps := startCashBoxes(t)
 		divergeLeader(g, func() { must(apps[0].damage.Do(t.Context(), g.nodes[0], none{})) })
 		time.AfterFunc(time.Minute, func() { must(g.nodes[0].ChangePeers(t.Context(), node.SetPriority("n3", 0))) })
 
@@ -167,7 +167,7 @@ func TestDivergedLeaderGivesNoVerdict(t *testing.T) {
 
 func TestDivergedLeaderDeliversNoEvent(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		g, apps := startCashBoxes(t)
+		g, apps := startCashBoxes(t, typed.NoRollback())
 		must(apps[1].pay.Do(t.Context(), g.nodes[1], 1))
 		time.Sleep(time.Minute)
 		divergeLeader(g, func() {

@@ -17,7 +17,7 @@ type wrappedTime struct{ time.Time }
 
 func TestWrappedTimesAreThoseOfAnEarlierReleaseWhileThatMayVote(t *testing.T) {
 	type plan struct{ Days map[string][]*wrappedTime }
-	app := typed.New[plan]()
+	app := typed.New[plan](typed.NoRollback())
 	// It returns the hour in UTC a week after each of the days.
 	add := typed.Command(app, "add", func(s *plan, _ raft.Entry, day wrappedTime) ([]int, error) {
 		var hours []int

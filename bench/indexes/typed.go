@@ -11,7 +11,7 @@ type registry struct{ Devices typed.Map[uint64, Device] }
 func devices(r *registry) *typed.Map[uint64, Device] { return &r.Devices }
 
 var (
-	app      = typed.New[registry](typed.Atomic())
+	app      = typed.New[registry]()
 	bySerial = typed.Index[string](app, "serial", devices, "Serial", typed.Unique())
 	byOwner  = typed.Index[string](app, "owner", devices, "Owner")
 	_        = typed.Index[string](app, "tag", devices, "Tags")

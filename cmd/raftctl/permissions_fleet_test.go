@@ -56,7 +56,7 @@ const (
 
 // marks is the state of each group of a [fleet].
 type marks struct {
-	List []string
+	List []string `codec:",small"`
 	// Index is the last entry that a [durableMarks] has applied.
 	Index raft.Index
 }

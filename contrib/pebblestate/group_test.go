@@ -56,7 +56,7 @@ type shopApp struct {
 }
 
 func newShop() shopApp {
-	app := typed.New[shop](typed.Atomic(), typed.Errors(errNegative))
+	app := typed.New[shop](typed.Errors(errNegative))
 	customers := func(s *shop) *typed.Map[string, customer] { return &s.Customers }
 	byMail := typed.Index[string](app, "mail", customers, "Mail", typed.Unique())
 	return shopApp{

@@ -22,7 +22,7 @@ import (
 
 func TestHostSumsCallsOverItsGroups(t *testing.T) {
 	type state struct{ Events typed.Log[int] }
-	app := typed.New[state](typed.Atomic())
+	app := typed.New[state]()
 	emit := typed.Command(app, "emit", func(s *state, e raft.Entry, n int) (int, error) {
 		if n < 0 {
 			return 0, errors.New("negative")

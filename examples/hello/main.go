@@ -35,7 +35,7 @@ func (v *Visits) Count(page string) (int, error) {
 }
 
 var (
-	app   = typed.New[Visits](typed.Isolated()) // methods touch only their state, in one goroutine; failures roll back
+	app   = typed.New[Visits]()
 	add   = typed.Command(app, "add", (*Visits).Add)
 	count = typed.Query(app, "count", (*Visits).Count)
 )

@@ -95,7 +95,7 @@ var styles = []*style{
 	{name: "journal", bugs: slices.Concat(plainBugs, lineBugs, diskBugs, []bug{digestsLocal, storesNoRestore}), isDurable: true,
 		program: plain(openJournaled)},
 	{name: "typed", bugs: slices.Concat(typedBugs, []bug{failsHalfway}),
-		program: func(b bug) program { return typedProgram(b) }},
+		program: func(b bug) program { return typedProgram(b, typed.NoRollback()) }},
 	{name: "isolated", bugs: slices.Concat(typedBugs, []bug{panics}),
 		program: func(b bug) program { return typedProgram(b, typed.Isolated()) }},
 }

@@ -124,7 +124,7 @@ func handle[A any](n *node.Node, c *typed.CommandOf[A, int], arg func(*http.Requ
 }
 
 func serveBooking() {
-	app := typed.New[venue](typed.Atomic(), typed.Errors(errNoShow))
+	app := typed.New[venue](typed.Errors(errNoShow))
 	announce, sell := typed.Command(app, "announce", (*venue).announce), typed.Command(app, "sell", (*venue).sell)
 	cancel, enqueue := typed.Command(app, "cancel", (*venue).cancel), typed.Command(app, "enqueue", (*venue).enqueue)
 	claim, drop := typed.Command(app, "claim", (*venue).claim), typed.Command(app, "drop", (*venue).dropLastJob)

@@ -21,9 +21,9 @@ var sleeperKind = flag.String("sleeper", "", "run the service whose commands sle
 // serveSleeper runs a program with two commands, which both sleep for as long as the request says.
 func serveSleeper() {
 	type state struct{ Count int }
-	app := typed.New[state](typed.Atomic())
+	app := typed.New[state]()
 	if *sleeperKind == "plain" {
-		app = typed.New[state]()
+		app = typed.New[state](typed.NoRollback())
 	}
 	commands := map[string]*typed.CommandOf[time.Duration, int]{}
 	for _, name := range []string{"put", "scan"} {

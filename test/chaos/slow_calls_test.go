@@ -47,7 +47,7 @@ func (s *sluggishLog) Write(batch []logmanager.Write) error {
 
 func serveSluggish() {
 	type none = struct{}
-	app := typed.New[struct{ Count int }](typed.Atomic())
+	app := typed.New[struct{ Count int }]()
 	calls := map[string]func(context.Context, *node.Node) (int, error){}
 	for name, takes := range map[string]time.Duration{"put": 0, "import": sluggishness} {
 		command := typed.Command(app, name, func(s *struct{ Count int }, _ raft.Entry, _ none) (int, error) {

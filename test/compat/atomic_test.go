@@ -21,7 +21,7 @@ func TestLongAtomicStored(t *testing.T) {
 	continueTyped(t, "atomic.tar.gz", "stored_atomic", "stored_steps", "atomic")
 }
 
-// TestLongUpgradeOfAnAtomicService takes three members with typed.Atomic and compression from the last release to this
+// TestLongUpgradeOfAnAtomicService takes three members with atomic commands and compression from the last release to this
 // checkout and back, one at a time. All the while each member gets writes, and requests that fail or panic. Under a
 // leader of either version, those must change nothing and stop nobody. The group is held for the first steps.
 func TestLongUpgradeOfAnAtomicService(t *testing.T) {
@@ -66,7 +66,7 @@ func TestLongUpgradeOfAnAtomicService(t *testing.T) {
 	g.compareStates()
 }
 
-// TestLongUpgradeThatOptsInToAtomic takes a typed service under load from a program without typed.Atomic to one with it.
+// TestLongUpgradeThatOptsInToAtomic takes a typed service under load from a program without atomic commands to one with them.
 func TestLongUpgradeThatOptsInToAtomic(t *testing.T) {
 	long(t)
 	g := startTypedGroup(t, lastRelease.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "atomic", "atomic_routes"))

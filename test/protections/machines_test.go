@@ -127,7 +127,7 @@ type typedProgram struct {
 }
 
 func newTypedProgram(k kind, m *member) (program, fsm.StateMachine) {
-	options := map[kind][]typed.Option{atomicKind: {typed.Atomic()}, isolatedKind: {typed.Isolated()}}
+	options := map[kind][]typed.Option{typedKind: {typed.NoRollback()}, isolatedKind: {typed.Isolated()}}
 	app := typed.New[typedState](options[k]...)
 	run := func(s *typedState, _ raft.Entry, a typedArgument) (int, error) {
 		time.Sleep(m.runTime(a.Cost, 1))

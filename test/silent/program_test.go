@@ -72,6 +72,6 @@ func newProgram(opts ...typed.Option) *program {
 }
 
 var (
-	atomicProgram = newProgram(typed.Atomic())
-	plainProgram  = newProgram()
+	atomicProgram = newProgram()
+	plainProgram  = newProgram(typed.NoRollback())
 )

@@ -10,7 +10,7 @@ func kvOptions(system string) []typed.Option {
 	case NameServiceSustain:
 		return nil
 	case NameServiceAtomic:
-		return []typed.Option{manyKeys, typed.Atomic()}
+		return []typed.Option{manyKeys}
 	}
-	return []typed.Option{manyKeys}
+	return []typed.Option{manyKeys, typed.NoRollback()}
 }

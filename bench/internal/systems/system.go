@@ -57,7 +57,7 @@ const (
 	NameServiceH2 = "service-h2"
 	// NameServiceClient is the key-value service, called through package client.
 	NameServiceClient = "service-client"
-	// NameServiceAtomic is the key-value service with typed.Atomic, called through package client.
+	// NameServiceAtomic is the key-value service with atomic commands, called through package client.
 	NameServiceAtomic = "service-atomic"
 	// NameServiceEmpty is a route of the key-value service that does nothing, called through package client. It shows
 	// the rate that net/http and TLS allow.

@@ -75,7 +75,7 @@ func openHost(t *testing.T) (*node.Host, string, context.Context) {
 type shard struct{ Items []string }
 
 var (
-	shards = typed.New[shard]()
+	shards = typed.New[shard](typed.NoRollback())
 	put    = typed.Command(shards, "put", func(s *shard, _ raft.Entry, item string) (int, error) {
 		if item == "" {
 			panic("no item")

@@ -123,7 +123,7 @@ func (d *diary) Restore(r fsm.SnapshotReader) error {
 
 func TestOwnSnapshotAndOwnCodec(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		saving := typed.New[diary]()
+		saving := typed.New[diary](typed.NoRollback())
 		write := typed.Command(saving, "write", func(d *diary, _ raft.Entry, text string) (int, error) {
 			d.text = text
 			return 0, nil

@@ -81,7 +81,7 @@ func ledgerMinus(seed, otherSeed uint64) []string {
 func TestMinusPrintsExactlyWhatTheOtherStateLacks(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
-		app, dir := typed.New[ledger](), t.TempDir()
+		app, dir := typed.New[ledger](typed.NoRollback()), t.TempDir()
 		fill := typed.Command(app, "fill", fillLedger)
 		n := start(t, app, dir)
 		var after []raft.Index

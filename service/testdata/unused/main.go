@@ -19,7 +19,7 @@ func (s *State) Count(name string) (int, error) {
 func (*State) NeverCalled() string { return "the text of an unused method" }
 
 func main() {
-	app := typed.New[State](typed.Atomic())
+	app := typed.New[State]()
 	typed.Query(app, "the name of a query", (*State).Count)
 	log.Print(service.Run(context.Background(), &service.Config{}, app, nil))
 	log.Print(service.RunCluster(context.Background(), &service.Config{}, app, nil))

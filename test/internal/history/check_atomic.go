@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// failuresChangeNothing names the check of the typed.Atomic option. A command that fails halfway must not change any
+// failuresChangeNothing names the check of atomic commands. A command that fails halfway must not change any
 // replica, and neither must the trial that precedes a proposal. The caller must get the command's error, and a command
 // that would panic must never enter a log.
 const failuresChangeNothing = "failures change nothing"

@@ -38,7 +38,7 @@ type processes struct {
 	dir            string
 	leases         bool
 	followerCommit bool
-	atomic         bool     // the application has the option typed.Atomic
+	atomic         bool     // the application lacks the option typed.NoRollback
 	repeats        bool     // the network delivers some requests twice
 	disks          bool     // some processes keep their states on disk
 	running        sync.Map // *process, by id
@@ -160,8 +160,8 @@ func newRelease(version uint32, atomic bool, p history.Program) *release {
 		event  = history.Event
 	)
 	opts := []typed.Option{typed.Since(version)}
-	if atomic {
-		opts = append(opts, typed.Atomic())
+	if !atomic {
+		opts = append(opts, typed.NoRollback())
 	}
 	r := &release{app: typed.New[ledger](opts...)}
 	r.spoil = typed.Command(r.app, "spoil", (*ledger).Spoil)

@@ -22,7 +22,7 @@ type overloadRun struct {
 	logger  *slog.Logger
 	network *transport.Network
 	machine MachineKind
-	// atomic is true if the program has the option typed.Atomic.
+	// atomic is true if the program lacks the option typed.NoRollback.
 	atomic  bool
 	members []*workMember
 	// calls holds all calls so far. The index of a call is its job's ID.

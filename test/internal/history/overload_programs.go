@@ -43,8 +43,8 @@ type typedWork struct {
 
 func newTypedWork(atomic bool, work func(raft.Entry, job)) *typedWork {
 	var options []typed.Option
-	if atomic {
-		options = append(options, typed.Atomic())
+	if !atomic {
+		options = append(options, typed.NoRollback())
 	}
 	w := &typedWork{app: typed.New[workState](options...), commands: map[string]*typed.CommandOf[job, int]{}}
 	for _, name := range append([]string{slowCommand, quickCommand}, manyCommands...) {

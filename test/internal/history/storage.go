@@ -24,7 +24,7 @@ type storageRun struct {
 	logger  *slog.Logger
 	network *transport.Network
 	policy  node.SnapshotPolicy
-	// atomic is true if all releases have the option typed.Atomic. Otherwise no order fails.
+	// atomic is true if no release has the option typed.NoRollback. Otherwise no order fails.
 	atomic   bool
 	members  []*shopMember
 	model    *model

@@ -114,7 +114,9 @@ func declareShop[S any, V storedArticle[V]](
 ) shopRelease {
 	var unique []typed.Option
 	if e.atomic {
-		opts, unique = append(opts, typed.Atomic()), []typed.Option{typed.Unique()}
+		unique = []typed.Option{typed.Unique()}
+	} else {
+		opts = append(opts, typed.NoRollback())
 	}
 	if e.isolated {
 		opts = append(opts, typed.Isolated())

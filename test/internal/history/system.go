@@ -59,7 +59,7 @@ type Traits struct {
 	// Directed is true if the system is a cluster that places and repairs its groups by itself. It must then implement
 	// [Directed].
 	Directed bool
-	// Atomic is true if the application uses the typed.Atomic option, which rolls back failed commands. The system must
+	// Atomic is true if the application lacks typed.NoRollback, and so rolls back failed commands. The system must
 	// then implement [Atomic].
 	Atomic bool
 	// Disks is true if a Directed system uses [Machine].Volume and [Machine].OnDisk.

@@ -24,7 +24,7 @@ type Item struct {
 
 // Ledger is the state of a group in memory: the marks of its commands.
 type Ledger struct {
-	Marks   []string
+	Marks   []string `codec:",small"`
 	Ballast int
 }
 

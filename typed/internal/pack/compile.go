@@ -247,7 +247,7 @@ type Tag struct {
 	// user promises that commands never modify memory that this field shares with another.
 	Unshared bool
 	// Small is set by the tag `codec:",small"`. With it, the user declares that the field is cheap to copy, so
-	// typed.Atomic may deep-copy it before each command in order to roll back a failed command.
+	// package typed may deep-copy it before each command in order to roll back a failed command.
 	Small bool
 	// Random is set by the tag `codec:",random"`. With it, the user declares that the field of a command's argument may
 	// differ between the attempts of one request.

@@ -54,7 +54,7 @@ type schema struct {
 }
 
 // atomicMark is a fake command name. A member adds it to its published list of commands to announce that it uses
-// typed.Atomic. A header flag would not work, because members ignore a schema with an unknown flag.
+// atomic commands. A header flag would not work, because members ignore a schema with an unknown flag.
 const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }

@@ -90,10 +90,10 @@ func (g *Gate) Check(c *wire.Envelope, data string, version uint32) error {
 	return err
 }
 
-// notAtomicError returns the error for an atomic command that is rejected because a member does not use typed.Atomic. own
+// notAtomicError returns the error for an atomic command that is rejected because a member has no atomic commands. own
 // is true if that member runs the same program as the leader.
 func notAtomicError(own bool) error {
-	err := errors.New("the command is atomic, and the program lacks typed.Atomic")
+	err := errors.New("the command is atomic, and the program has no atomic commands")
 	if own {
 		return fmt.Errorf("%w: %w", raft.ErrVersion, err)
 	}

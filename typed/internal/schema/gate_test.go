@@ -46,10 +46,10 @@ func TestGateRefusesWhatAnotherProgramCannotApply(t *testing.T) {
 	require.NoError(t, g.Check(&wire.Envelope{Name: set, Arg: onlyA}, old.Own(), 0))
 	require.NoError(t, g.Check(&wire.Envelope{Name: set, Arg: onlyB, Atomic: true}, own.Own(), 0))
 	for want, c := range map[string]wire.Envelope{
-		`"B"`:                {Name: set, Arg: onlyB},
-		"no command":         {Name: []byte("other")},
-		"lacks typed.Atomic": {Name: set, Arg: onlyA, Atomic: true},
-		"another codec":      {Name: set, OwnCodec: true},
+		`"B"`:                    {Name: set, Arg: onlyB},
+		"no command":             {Name: []byte("other")},
+		"has no atomic commands": {Name: set, Arg: onlyA, Atomic: true},
+		"another codec":          {Name: set, OwnCodec: true},
 	} {
 		require.ErrorContains(t, g.Check(&c, old.Own(), 0), want)
 	}

@@ -15,7 +15,7 @@ type Group struct {
 	Life     uint64
 	Recovery raft.LogID
 	Others   Others
-	// NotAtomic lists the members that lack this program's option typed.Atomic. Any such member disables the rollback
+	// NotAtomic lists the members whose program has no atomic commands, while this one has. Any such member disables the rollback
 	// of failed commands.
 	NotAtomic []raft.PeerID
 	// Unfilled lists the unique indexes that the leader must not enforce yet. PartlyFilled lists those that the leader
@@ -62,7 +62,7 @@ func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	return g
 }
 
-// notAtomic returns the members that are known to run without typed.Atomic. Members that have not reported yet don't
+// notAtomic returns the members that are known to run without atomic commands. Members that have not reported yet don't
 // count, so that rollback works in a new group from the start.
 func (all *Catalog) notAtomic(c *raft.Configuration) (lacking []raft.PeerID) {
 	for _, noted := range c.Schemas {

@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// This file copies a state for typed.Isolated. That option includes typed.Atomic, so the rollback plan lists every field
+// This file copies a state for typed.Isolated. That option excludes typed.NoRollback, so the rollback plan lists every field
 // that an assignment does not copy.
 
 // Copy is a state that no command changes. Its time and memory don't grow with the Maps and the Logs.

@@ -59,7 +59,7 @@ func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *c
 	defer delete(open, t)
 	switch k := t.Kind(); {
 	case isLog(t) || pack.IsTable(t):
-		return nil, fmt.Errorf("%s is a %v inside a field that typed.Atomic would have to copy before each command: "+
+		return nil, fmt.Errorf("%s is a %v inside a field that would have to be copied before each command: "+
 			"make it a field of the state, or of a struct that is one", path, t)
 	case isFlat(t):
 		return nil, nil
@@ -74,7 +74,7 @@ func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *c
 		c.elem, err = newCopier(t.Elem(), path, open)
 		c.include(c.elem)
 	default:
-		err = fmt.Errorf("%s is a %v, which typed.Atomic can't copy: keep it outside the state", path, t)
+		err = fmt.Errorf("%s is a %v, which can't be copied for a rollback: keep it outside the state", path, t)
 	}
 	return c, err
 }
@@ -86,7 +86,7 @@ func (c *copier) addFields(t reflect.Type, path string, open map[reflect.Type]*c
 		}
 		embedded := f.Anonymous && f.Type.Kind() == reflect.Struct && !marshalsItself(f.Type)
 		if (!f.IsExported() && !embedded) || f.Tag.Get("codec") == "-" {
-			return fmt.Errorf("%s.%s is a %v that is unexported or not stored, so typed.Atomic can't copy it: store it, "+
+			return fmt.Errorf("%s.%s is a %v that is unexported or not stored, so it can't be copied for a rollback: store it, "+
 				"or make it a typed.Map in the state's own struct", path, f.Name, f.Type)
 		}
 		field, err := newCopier(f.Type, path+"."+f.Name, open)

@@ -16,13 +16,15 @@ type rollbackPlan struct {
 	tables, logs []fieldPath
 	small        []*smallField
 	rebuilds     bool
+	// allowsMaps is false if the state can't have a typed.Map, because it saves itself or has its own codec.
+	allowsMaps bool
 
 	// impossible is non-nil if the state has a field that can't be rolled back. The error names the field.
 	impossible error
 	// costly is non-nil if a state field must be copied before each command, but the user has not allowed that with the
 	// tag `codec:",small"`.
 	//
-	// typed.New returns this error only with typed.Atomic. Rollback works regardless, so that old atomic commands can always be
+	// typed.New ignores this error with typed.NoRollback. Rollback works regardless, so that old atomic commands can always be
 	// replayed.
 	costly error
 }
@@ -52,14 +54,14 @@ func (p fieldPath) in(v reflect.Value) reflect.Value {
 
 func (p fieldPath) then(i int) fieldPath { return append(slices.Clip(p), i) }
 
-// maxArrayBytes is the largest array that an typed.Atomic state may contain without the tag `codec:",small"`. Arrays are
+// maxArrayBytes is the largest array that an atomic state may contain without the tag `codec:",small"`. Arrays are
 // copied before each command, so large ones are costly.
 const maxArrayBytes = 16 << 10
 
-// newRollbackPlan returns the plan for a state. rebuilds is true if the application has the option typed.Rebuild.
-func newRollbackPlan(state reflect.Type, rebuilds bool) rollbackPlan {
-	p := rollbackPlan{rebuilds: rebuilds}
-	p.add(state, planned{path: cmp.Or(state.Name(), state.String()), stored: true})
+// newRollbackPlan returns the plan for a state whose type is compiled.
+func newRollbackPlan(t *Type) rollbackPlan {
+	p := rollbackPlan{rebuilds: t.rebuild != nil, allowsMaps: !t.savesItself && t.own == nil}
+	p.add(t.goType, planned{path: cmp.Or(t.goType.Name(), t.goType.String()), stored: true})
 	return p
 }
 
@@ -97,12 +99,12 @@ func (p *rollbackPlan) add(t reflect.Type, f planned) {
 			p.logs = append(p.logs, f.at.then(i))
 		}
 	case !f.stored:
-		p.impossible = cmp.Or(p.impossible, fmt.Errorf("%s is a %v that is not stored, so typed.Atomic can't roll it back: "+
+		p.impossible = cmp.Or(p.impossible, fmt.Errorf("%s is a %v that is not stored, so it can't be rolled back: "+
 			"declare an index with typed.Index, or make it a typed.Map with the tag `codec:\"-\"`, and keep anything else outside the state", f.path, t))
 	default:
 		c, err := newCopier(t, f.path, map[reflect.Type]*copier{})
 		if err == nil && p.rebuilds && c.remarshals {
-			err = fmt.Errorf("%s has a type with MarshalBinary, so the copy that typed.Atomic makes before each command "+
+			err = fmt.Errorf("%s has a type with MarshalBinary, so the copy that is made before each command "+
 				"would lose whatever typed.Rebuild has derived in it: keep it as a value of a typed.Map", f.path)
 		}
 		p.impossible = cmp.Or(p.impossible, err)
@@ -116,6 +118,10 @@ func (p *rollbackPlan) add(t reflect.Type, f planned) {
 func (p *rollbackPlan) noteCostly(t reflect.Type, f planned) {
 	instead := "keep it as a value of a typed.Map"
 	switch k := t.Kind(); {
+	case k == reflect.Pointer && !marshalsItself(t):
+		instead = fmt.Sprintf("use the %v itself", t.Elem())
+	case !p.allowsMaps:
+		instead = "keep it in a typed.Map, for which the state must give up its own codec or snapshots"
 	case marshalsItself(t):
 	case k == reflect.Map:
 		instead = fmt.Sprintf("use a typed.Map[%v, %v], which is stored in the same way", t.Key(), t.Elem())
@@ -124,13 +130,11 @@ func (p *rollbackPlan) noteCostly(t reflect.Type, f planned) {
 		}
 	case k == reflect.Slice || k == reflect.Array:
 		instead = fmt.Sprintf("use a typed.Map[uint64, %v] with a number as the key, which keeps the order", t.Elem())
-	case k == reflect.Pointer:
-		instead = fmt.Sprintf("use the %v itself", t.Elem())
 	}
 	if len(f.at) > 0 {
 		instead += ", or tag the field `codec:\",small\"` if it stays small"
 	}
-	p.costly = cmp.Or(p.costly, fmt.Errorf("%s is a %v, which typed.Atomic would have to copy before each command: %s",
+	p.costly = cmp.Or(p.costly, fmt.Errorf("%s is a %v, which would have to be copied before each command: %s",
 		f.path, t, instead))
 }
 

@@ -45,8 +45,8 @@ type Type struct {
 	savesItself bool
 	digests     bool
 
-	// rollback says how to undo a failed command under the option typed.Atomic. It is set even if the option is off,
-	// because older log entries may have used it.
+	// rollback says how to undo a failed command. It is set even with the option typed.NoRollback,
+	// because older log entries may be atomic.
 	rollback rollbackPlan
 }
 
@@ -72,18 +72,22 @@ func New(goType reflect.Type, o Options) (*Type, error) {
 	if err := t.compile(); err != nil {
 		return nil, err
 	}
-	t.rollback = newRollbackPlan(t.goType, t.rebuild != nil)
+	t.rollback = newRollbackPlan(t)
 	if !o.Atomic {
 		return t, nil
 	}
-	// typed.Atomic allows unexported typed.Map fields. Add them to t.maps, so that they too are preallocated, and read-only in
+	// An atomic state may have unexported typed.Map fields. Add them to t.maps, so that they too are preallocated, and read-only in
 	// queries.
 	for _, at := range t.rollback.tables {
 		if !slices.ContainsFunc(t.maps, func(index []int) bool { return slices.Equal(index, at) }) {
 			t.maps = append(t.maps, at)
 		}
 	}
-	return t, cmp.Or(t.rollback.impossible, t.rollback.costly)
+	if err := cmp.Or(t.rollback.impossible, t.rollback.costly); err != nil {
+		return nil, fmt.Errorf("%w. Or pass the option typed.NoRollback(), with which a failed command keeps its changes, "+
+			"and a panic stops every member", err)
+	}
+	return t, nil
 }
 
 // compile analyzes the state's Go type, and sets up its encoding for snapshots. It returns an error if the type can't

@@ -49,7 +49,7 @@ type Envelope struct {
 	Limits Limits
 	Arg    []byte
 
-	// Refusal is the encoded error from the trial of an typed.Atomic command, or nil. If it is set, applying the entry
+	// Refusal is the encoded error from the trial of an atomic command, or nil. If it is set, applying the entry
 	// returns this error without running the command again.
 	Refusal []byte
 

@@ -47,7 +47,7 @@ type totals struct{ Orders, Placements, Shipments int }
 func orders(s *shop) *typed.Map[string, order] { return &s.Orders }
 
 var (
-	app      = typed.New[shop](typed.Atomic())
+	app      = typed.New[shop]()
 	bySerial = typed.Index[string](app, "serial", orders, "Serial", typed.Unique())
 	byDue    = typed.Index[time.Time](app, "due", orders, "Due", typed.Where("Open"))
 	events   = typed.Feed(app, "events", func(s *shop) *typed.Log[string] { return &s.Events })

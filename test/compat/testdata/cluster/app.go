@@ -13,10 +13,10 @@ import (
 
 // Tenant has a field for each way in which package typed stores a value.
 type Tenant struct {
-	Counters map[string]Counter
+	Counters map[string]Counter `codec:",small"`
 	Total    uint64
 	Index    raft.Index
-	Last     *Increment
+	Last     *Increment `codec:",small"`
 }
 
 type Counter struct {
