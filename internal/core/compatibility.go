@@ -68,6 +68,9 @@ func (c *Core) checkForeign(from, to *raft.Configuration) error {
 //   - A data directory never gets a new ID (incarnation), even if it has lost entries.
 //   - A member follows any elected leader, as in the Raft paper. The check in unknown_peers.go is off, because it may
 //     need a peer list from the operator, and these members start without one.
+//
+// A restore is the exception. The other library can read neither its entries nor the joint configuration of its skip
+// (index_skip_joint.go), so the user must not switch back until every member has compacted them.
 
 var errPortable = fmt.Errorf("%w: this group keeps its data in the format of another "+
 	"library, which has only plain commands; to give up the way back to it, found a group from a "+

@@ -32,8 +32,8 @@ func (c *Core) neededForSkip() []raft.Peer {
 	l, conf := c.leading, c.configuration()
 	self, _ := conf.Peer(c.o.ID)
 	switch {
-	// Other Raft libraries can't read such a joint configuration.
-	case c.o.Foreign, c.log.Portable():
+	// Members of another Raft library can't read such a joint configuration.
+	case c.o.Foreign:
 		return nil
 	case l.change != nil, l.transfer.until != 0, !c.votes(), c.stateless(), self.Priority == raft.NeverLeader,
 		slices.Contains(conf.Verification.Diverged, c.o.ID):

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -52,4 +53,29 @@ func disjointMajorities(k *raft.Configuration) bool {
 		all[p.ID] = true
 	}
 	return k.Joint() && len(k.Voters)/2+1+len(k.Outgoing)/2+1 <= len(all)
+}
+
+// The stores of the other library can't rewind, so the log skips with a joint configuration. That must survive its leader's crash.
+func TestScenarioPortableGroupSkips(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		w := roomy(3, 0)
+		w.Portable = true
+		playIn(t, w, func(c *Cluster) {
+			c.forbidGaps(c.members...)
+			leader, r := c.farBackup()
+			c.holdSkip(leader, r)
+			leader.snapshots.Release()
+			if !crashes {
+				c.awaitRestored(r)
+				return
+			}
+			c.await("the leader has skipped", func() bool { return c.report.Snapshots.Skips > 0 }, c.now+c.swarm.Election)
+			leader.crash(true, 5*c.swarm.Election)
+			c.await("the skip has ended", func() bool {
+				return slices.ContainsFunc(c.members, func(m *member) bool {
+					return m.Status.Role == core.Leader && !m.Status.Configuration.Joint()
+				})
+			}, c.now+30*c.swarm.Election)
+		})
+	}
 }
