@@ -85,11 +85,14 @@ type published struct {
 // Damaged snapshots stay where they are and are not used; see [Files.Problems].
 func OpenDir(dir string, o Options) (*Files, error) { return Open(vfs.OS(), dir, o) }
 
-// OpenTemp returns an empty store in temporary files without names, to convert a backup. Nothing in it is durable. The files
-// end with [Files.Close], or with the process.
-func OpenTemp(o Options) (*Files, error) {
-	temp := vfs.NewTempFS()
-	f, err := Open(temp, "TMPDIR", o)
+// OpenTemp returns an empty store whose files are in dir but have no names, to convert a backup. Nothing in it is durable. The
+// files end with [Files.Close], or with the process. OpenTemp fails if it can't create files in dir.
+func OpenTemp(dir string, o Options) (*Files, error) {
+	temp, err := vfs.NewTempFS(dir)
+	if err != nil {
+		return nil, failed("create a temporary file", err)
+	}
+	f, err := Open(temp, "temporary", o)
 	if err != nil {
 		temp.Close()
 		return nil, err

@@ -81,28 +81,6 @@ func enqueueContext(timeout time.Duration) (context.Context, context.CancelFunc)
 	return context.WithTimeout(context.Background(), timeout)
 }
 
-// VerifyLeader confirms with a quorum that this member leads. It also waits until the state machine
-// has applied what was committed before the call. So the caller must not be the state machine, or hold a lock that the
-// state machine needs.
-func (r *Raft) VerifyLeader() Future {
-	metrics.count("verify_leader")
-	s, err := r.leading()
-	if err != nil {
-		return finished(err)
-	}
-	return async(func() error {
-		ctx, cancel := r.leadershipContext(s, 0)
-		defer cancel()
-		_, err := r.Node().Read(ctx)
-		if now, lost := r.leading(); lost == ErrNotLeader || now.Term != s.Term {
-			// This member has lost leadership during the call. The result of Node.Read does not reveal that, because a
-			// read also succeeds on a follower.
-			return ErrLeadershipLost
-		}
-		return r.theirError(err)
-	})
-}
-
 // leading returns the member's status, and an error unless the member is the leader.
 func (r *Raft) leading() (node.Status, error) {
 	s := r.Node().Status()

@@ -16,9 +16,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// maxIndexGap limits how far a snapshot that is passed to [Raft.Restore] may be ahead of the log. Restore has to append
-// a no-op entry for every index in the gap.
-const maxIndexGap = 10_000_000
+// maxBackupIndex is the highest index to which a log can skip. It must equal raftlog.MaxSkipIndex, which is internal.
+const maxBackupIndex = 1 << 61
 
 // Restore replaces the state of the group with a snapshot. Only the leader accepts the call. The timeout bounds only
 // the wait before the restore begins. Restore is aborted if the member loses leadership; after [ErrLeadershipLost] the
@@ -29,8 +28,9 @@ const maxIndexGap = 10_000_000
 // Calls from within the reader's own methods don't wait, so they act on the old state. As under hashicorp/raft, the reader
 // must not wait for another goroutine's Apply or Barrier.
 //
-// Later entries must get higher indexes than meta.Index, so Restore pads the log up to that index with no-op (barrier)
-// entries. It fails if more than ten million are needed.
+// Later entries must get higher indexes than meta.Index, so a shorter log is first padded up to that index. If it lacks
+// more than 100,000 entries, it skips them: the leader takes a snapshot of the present state, which the other members restore.
+// The group can't replace its leader until a majority has done so.
 //
 // This member first checks that its own state machine can load the snapshot. It then replicates the snapshot as a
 // series of log entries; see node.Node.Restore. hashicorp/raft can't apply such entries, so a member can't switch back
@@ -40,6 +40,9 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	defer metrics.since(time.Now(), "restoreUserSnapshot")
 	if meta.Version < SnapshotVersionMin || meta.Version > SnapshotVersionMax {
 		return fmt.Errorf("raft: restore: %w: snapshot version %d", jraft.ErrFormat, meta.Version)
+	}
+	if meta.Index > maxBackupIndex {
+		return fmt.Errorf("raft: restore: %w: no log reaches the snapshot's Index %d; nothing was changed", jraft.ErrCorrupt, meta.Index)
 	}
 	s, err := r.leading()
 	if err != nil {
@@ -51,7 +54,8 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	defer release()
 	// The FSM or the reader may block for long after a loss of leadership or a shutdown. The commands must not wait for them.
 	context.AfterFunc(ctx, release)
-	if err := r.ownBarrier(timeout).Error(); err != nil {
+	// This barrier overtakes the commands that wait for the restore.
+	if err := r.send(newCommand(&Log{Type: LogBarrier}, timeout)).Error(); err != nil {
 		return err
 	}
 	term := s.Term
@@ -60,28 +64,23 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	} else if s.Term != term {
 		return ErrNotLeader
 	}
-	gap := meta.Index - min(meta.Index, uint64(s.Last))
-	if gap > maxIndexGap {
-		return fmt.Errorf("raft: restore: the snapshot is %d entries ahead of the log, the limit is %d; "+
-			"nothing was changed. Put it into the SnapshotStore of a new member and use RecoverCluster, "+
-			"or pass Index 0 if the state does not depend on indexes", gap, maxIndexGap)
-	}
-	last := jraft.LogID{Term: s.Term, Index: s.Last}
+	last := jraft.LogID{Term: s.Term, Index: max(s.Last, jraft.Index(meta.Index))}
 	dir, ours, err := r.snapshots.copyToScratch(
 		jraft.SnapshotMeta{Last: last, State: last.Index, Configuration: s.Configuration}, reader)
 	if err != nil {
 		return fmt.Errorf("raft: restore: %w; nothing was changed", err)
 	}
-	defer dir.remove()
 	if ours.Bytes != meta.Size {
+		dir.remove()
 		return fmt.Errorf("raft: restore: the snapshot has %d bytes, but its Size is %d; nothing was "+
 			"changed", ours.Bytes, meta.Size)
 	}
-	if err := r.fillLog(meta.Index); err != nil {
-		return err
-	}
 	backup, w := io.Pipe()
-	exported := async(func() error { return w.CloseWithError(dir.Export(w, last)) })
+	exported := async(func() error {
+		// The node makes its own copy, so free this one before the backup is tried and sent.
+		defer dir.remove()
+		return w.CloseWithError(dir.Export(w, last))
+	})
 	err = r.Node().Restore(ctx, backup)
 	// Close the pipe, and wait for the goroutine that writes to it. Neither call can fail.
 	_, _ = backup.Close(), exported.Error()
@@ -113,22 +112,6 @@ func (r *Raft) awaitFollowers(ctx context.Context, index jraft.Index) {
 	}
 }
 
-// fillLog appends no-op (barrier) entries until the log reaches the given index.
-func (r *Raft) fillLog(index uint64) (err error) {
-	for last := r.LastIndex(); last < index && err == nil; last = r.LastIndex() {
-		for range min(index-last, 10_000) - 1 {
-			r.ownBarrier(0)
-		}
-		err = r.ownBarrier(0).Error()
-	}
-	return err
-}
-
-// ownBarrier is a [Raft.Barrier] that overtakes the commands which wait for the restore.
-func (r *Raft) ownBarrier(timeout time.Duration) Future {
-	return r.send(newCommand(&Log{Type: LogBarrier}, timeout))
-}
-
 // RecoverCluster forces a configuration on a stopped member of a group that has lost its quorum. It calls the function
 // of the same name in hashicorp/raft. That function would skip the entries that [Raft.Restore] appends, so
 // RecoverCluster fails if the log has such entries and no snapshot covers them.
@@ -150,41 +133,6 @@ func (s withoutRestores) GetLog(index uint64, l *Log) error {
 		return errors.New("the entry belongs to a restore; recover from the snapshot that was being restored")
 	}
 	return err
-}
-
-// scratch is a jraft snapshot store in temporary files, which end with the process. Backups are copied through it, to convert
-// them to the format that raftctl and node.Import read.
-//
-// A program may use this module under the path of hashicorp/raft, so it can't import the library's internal packages.
-type scratch struct{ *snapshot.Files }
-
-func (s *snapshotStore) newScratch() (dir scratch, err error) {
-	dir.Files, err = snapshot.OpenTemp(s.owner)
-	return dir, err
-}
-
-func (s scratch) remove() {
-	_ = s.Close() // the content is no longer needed
-}
-
-func (s *snapshotStore) copyToScratch(
-	meta jraft.SnapshotMeta, content io.Reader,
-) (scratch, jraft.SnapshotMeta, error) {
-	dir, err := s.newScratch()
-	if err != nil {
-		return dir, meta, err
-	}
-	w, err := dir.Create(meta)
-	if err == nil {
-		if _, err = io.Copy(w, content); err == nil {
-			meta, err = w.Commit()
-		}
-		w.Abort()
-	}
-	if err != nil {
-		dir.remove()
-	}
-	return dir, meta, err
 }
 
 func (s *snapshotStore) Export(w io.Writer, last jraft.LogID) error {
@@ -265,7 +213,7 @@ func (s *snapshotStore) Stage() (snapshot.Staged, error) {
 
 // retryAsDiskFull makes the node repeat a step of a restore. The node does that after ErrDiskFull, whereas any other error
 // would end the process. A store's errors have no common type, and a follower of hashicorp/raft survives a restore with a
-// failing SnapshotStore or without a temporary directory. So every error counts as a full disk.
+// failing SnapshotStore. So every error counts as a full disk.
 func retryAsDiskFull(step string, err error) error {
 	return fmt.Errorf("%s: %w (treated as: %w)", step, err, jraft.ErrDiskFull)
 }

@@ -263,7 +263,8 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 // compacted.
 func (s *logStore) warnOfRestoreEntries() {
 	was := s.restoring
-	s.restoring = s.lastRestore.Load() > s.base.Load()
+	// When the log skips to the index of the backup, it drops the entries before the joint configuration of that skip has ended.
+	s.restoring = s.lastRestore.Load() > s.base.Load() || (was && s.configurations[len(s.configurations)-1].Joint())
 	switch {
 	case s.restoring && !was:
 		s.log.Warn("raft: the log has entries of a restore: don't go back to hashicorp/raft now")

@@ -42,6 +42,7 @@ type machine struct {
 	leads   atomic.Uint64 // the term in which this member leads, or 0 if it is not the leader
 	led     atomic.Uint64 // the last term in which this member led
 	batches atomic.Uint64 // counts the calls of BatchingFSM.ApplyBatch with commands that have returned
+	reads   atomic.Uint64 // counts the reads of FSM.Restore
 	calls   callTimer
 
 	mu      sync.Mutex // held during calls of the FSM; also guards the next three fields
@@ -191,10 +192,11 @@ func (s saver) Save(_ context.Context, to fsm.SnapshotWriter) error {
 	defer metrics.since(s.begun, "snapshot", "takeSnapshot")
 	w, begun := to.(*snapshotWriter), time.Now()
 	if err := s.Persist(w.sink); err != nil {
-		return err
+		w.Abort()
+		return w.settle(err)
 	}
 	metrics.since(begun, "snapshot", "persist")
-	return w.close()
+	return w.settle(w.close())
 }
 
 // forNode returns m as a state machine for the node. The result is an fsm.BatchApplier if the FSM is a BatchingFSM.

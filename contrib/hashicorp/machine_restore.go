@@ -37,6 +37,7 @@ type wrappedContent struct {
 // than its followers to restore a backup would otherwise count as stuck, and be replaced.
 func (w wrappedContent) Read(p []byte) (int, error) {
 	n, err := w.ReadCloser.Read(p)
+	w.store.state.reads.Add(1)
 	if report := w.store.reportRead.Load(); report != nil {
 		_ = (*report)(n) // an error only means that the node no longer needs that backup
 	}
@@ -93,17 +94,25 @@ func (m *machine) publish(w *snapshotWriter) error {
 	}
 	closeErr := w.close()
 	// A store that does not list the snapshot now, such as a live store, can't get ahead of the FSM.
-	if listed, err := m.snapshots.hasSaved(index); err == nil && !listed {
+	if listed, err := m.snapshots.listedFrom(index); err == nil && listed == nil {
 		return errors.Join(closeErr, stable.SetUint64([]byte(keyUnrestored), 0))
 	}
 	return closeErr
 }
 
 // hasSaved reports whether the program's store has saved a snapshot at index or later. The FSM's current state, which a
-// live store lists without a size, does not count.
+// live store lists, does not count.
 func (s *snapshotStore) hasSaved(index uint64) (bool, error) {
-	all, err := s.store.List()
-	return len(all) > 0 && all[0].Index >= index && all[0].Size > 0, err
+	listed, err := s.listedFrom(index)
+	if listed == nil || listed.Size > 0 {
+		return listed != nil, err
+	}
+	opened, content, err := s.store.Open(listed.ID)
+	if err != nil {
+		return true, nil // the attempt to restore the snapshot reports the error, and falls back to an older one
+	}
+	_ = content.Close() // a read-only stream loses nothing if Close fails
+	return !showsLiveStore(listed, opened), nil
 }
 
 // install stores a snapshot received from another member. It also restores the snapshot, unless the state has already
@@ -205,8 +214,8 @@ type trial struct {
 	backup io.Reader
 	// read is true once the FSM has begun to read the backup.
 	read bool
-	// isSkipped is true if the FSM was not called, so that there is nothing to undo.
-	isSkipped bool
+	// isBegun is true once the FSM has been called. Until then there is nothing to undo.
+	isBegun bool
 }
 
 func (t *trial) Read(p []byte) (int, error) {
@@ -220,7 +229,7 @@ func (t *trial) Read(p []byte) (int, error) {
 // That is not always possible. The FSM may accept only readers from its own SnapshotStore, or the store may keep no
 // snapshot from which to undo the restore. beginTrial then only checks that the backup can be written to the store.
 func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
-	m.trial = trial{backup: backup, isSkipped: true}
+	m.trial = trial{backup: backup}
 	live := m.snapshots.live.Load()
 	if !live {
 		// The trial overwrites the FSM's real state, possibly before the first read. If the process crashes, this flag makes
@@ -228,7 +237,7 @@ func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 		if err := m.snapshots.stable.SetUint64([]byte(keyTrial), 1); err != nil {
 			return fmt.Errorf("record the trial in the StableStore: %w", err)
 		}
-		m.trial.isSkipped = false
+		m.trial.isBegun = true
 		if err := m.restoreContent(io.NopCloser(&m.trial)); err == nil || m.trial.read {
 			m.trial.read = true
 			return err
@@ -248,16 +257,16 @@ func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 	return err
 }
 
+// endTrial undoes a trial with this member's own snapshot. The node also passes that snapshot after its log has skipped to the
+// index of a backup. The FSM already has that state.
 func (m *machine) endTrial(own snapshotReader) error {
-	ended := m.trial
+	if m.trial.isBegun && (m.trial.read || !m.snapshots.live.Load()) {
+		if err := m.restoreContent(own.ReadCloser); err != nil && m.trial.read {
+			return err
+		}
+		m.clearTrialFlag()
+	}
 	m.trial = trial{}
-	if ended.isSkipped || (m.snapshots.live.Load() && !ended.read) {
-		return nil
-	}
-	if err := m.restoreContent(own.ReadCloser); err != nil && ended.read {
-		return err
-	}
-	m.clearTrialFlag()
 	return nil
 }
 
@@ -291,6 +300,6 @@ func (m *machine) start(keepsState bool) (repaired bool, err error) {
 		return false, err
 	}
 	// If load has fallen back to an older snapshot, the next start must not assume that the FSM has the newest.
-	isBehind, err = m.snapshots.hasSaved(m.ahead.Load() + 1)
-	return !isBehind, err
+	newer, err := m.snapshots.listedFrom(m.ahead.Load() + 1)
+	return newer == nil, err
 }

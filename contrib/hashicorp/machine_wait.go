@@ -23,25 +23,32 @@ import (
 func (r *Raft) awaitFSM(index jraft.Index) {
 	var last fsmProgress
 	for advanced := time.Now(); r.life.Err() == nil; pause(r.life) {
-		applied := r.Node().Status().Applied
-		now := fsmProgress{applied, r.machine.current.Load(), r.machine.batches.Load()}
-		if stuck := r.stuckAt.Load(); applied >= index || (stuck != nil && *stuck == now) {
+		now := r.fsmProgress()
+		if stuck := r.stuckAt.Load(); now.applied >= index || (stuck != nil && *stuck == now) {
 			return
 		}
 		if now != last {
 			last, advanced = now, time.Now()
 		}
-		if max(time.Since(advanced), r.machine.calls.age()) >= 3*r.heartbeatTimeout() {
+		if max(time.Since(advanced), r.machine.calls.age()) >= r.fsmPatience() {
 			r.stuckAt.Store(&now)
 			return
 		}
 	}
 }
 
-// fsmProgress changes whenever the FSM begins a command or finishes a batch.
+// fsmPatience is how long a call waits for an FSM that makes no progress.
+func (r *Raft) fsmPatience() time.Duration { return 3 * r.heartbeatTimeout() }
+
+// fsmProgress changes whenever the FSM begins a command, finishes a batch, or reads from a snapshot.
 type fsmProgress struct {
-	applied          jraft.Index
-	current, batches uint64
+	applied                 jraft.Index
+	current, batches, reads uint64
+}
+
+func (r *Raft) fsmProgress() fsmProgress {
+	m := r.machine
+	return fsmProgress{r.Node().Status().Applied, m.current.Load(), m.batches.Load(), m.reads.Load()}
 }
 
 // callTimer measures the call of the FSM that is in progress.

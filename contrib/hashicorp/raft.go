@@ -83,6 +83,8 @@ type Raft struct {
 	checkLeader chan struct{}
 
 	held heldCommands
+	// verifying is shared by the calls of VerifyLeader. It is nil before the first call.
+	verifying atomic.Pointer[verifications]
 
 	changing  chan struct{} // holds a token during a membership change
 	reloaded  chan struct{}

@@ -34,7 +34,6 @@ func TestNodeForwardsReadsAndBacksUp(t *testing.T) {
 		require.NoError(g, err)
 		g.write(a, "y")
 		require.Error(g, a.Restore(&SnapshotMeta{Size: 4}, strings.NewReader("junk"), 0))
-		require.ErrorContains(g, a.Restore(&SnapshotMeta{Index: 1 << 40}, nil, 0), "RecoverCluster")
 		g.allHave("x", "y")
 		require.NoError(g, c.node().Restore(ctx, &backup))
 		g.allHave("x")

@@ -2,7 +2,6 @@ package raft
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -16,8 +15,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // interlude is an empty reader that does something when it is read.
@@ -274,11 +271,7 @@ func (s refusingStableStore) SetUint64(key []byte, value uint64) error {
 	return s.stores.SetUint64(key, value)
 }
 
-func TestFollowerWaitsForItsQuotaAndItsTemporaryDirectory(t *testing.T) {
-	temporary := t.TempDir()
-	for _, name := range []string{"TMPDIR", "TMP"} { // Windows uses the second
-		t.Setenv(name, temporary)
-	}
+func TestFollowerWaitsForItsQuota(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		isFull := &atomic.Bool{}
 		refuses := func(key string, _ uint64) bool { return isFull.Load() && key == keyRestore }
@@ -291,50 +284,44 @@ func TestFollowerWaitsForItsQuotaAndItsTemporaryDirectory(t *testing.T) {
 		a := g.found(3)
 		isFull.Store(true)
 		g.must(restoreSlowly(a, 7, 0))
-
-		require.NoError(g, os.Remove(temporary))
-		isFull.Store(false)
 		g.write(a, "new")
 		settle()
 		require.Empty(g, g.members[2].state.all())
 
-		require.NoError(g, os.Mkdir(temporary, 0o700))
+		isFull.Store(false)
 		g.allHave("old", "new")
 	})
 }
 
-// stalledRestorer never returns from Restore.
-type stalledRestorer struct{ *list }
-
-func (stalledRestorer) Restore(io.ReadCloser) error {
-	fmt.Println("restoring")
-	r, w, err := os.Pipe()
-	if err != nil {
-		return err
+func TestSameRestoreWithoutATemporaryDirectory(t *testing.T) {
+	volume := t.TempDir()
+	for _, name := range []string{"TMPDIR", "TMP"} { // Windows uses the second
+		t.Setenv(name, filepath.Join(volume, "missing"))
 	}
-	defer w.Close()
-	_, err = io.Copy(io.Discard, r) // unlike a sleep, this takes real time
-	return err
-}
-
-func TestKillDuringARestoreLeavesNoCopy(t *testing.T) {
-	const variable = "JRAFT_TEST_RESTORE"
-	if os.Getenv(variable) != "" {
-		run(t, ours, func(g *testGroup) {
-			g.prepare = func(m *testMember) { m.fsm = stalledRestorer{&list{}} }
-			g.must(restoreSlowly(g.found(1), 7, 0))
+	for _, hasFiles := range []bool{true, false} {
+		compare(t, func(g *testGroup) {
+			var log strings.Builder
+			g.prepare = func(m *testMember) {
+				if hasFiles {
+					m.snaps = must(NewFileSnapshotStore(must(os.MkdirTemp(volume, "")), 1, io.Discard))
+				}
+				if len(g.members) == 0 {
+					m.config.LogOutput, m.config.LogLevel = &log, "warn"
+				}
+			}
+			a := g.found(3)
+			g.must(restoreSlowly(a, 7, 0))
+			g.write(a, "new")
+			g.allHave("old", "new")
+			if g.library == ours {
+				var backup strings.Builder
+				must(a.node().Backup(g.Context(), &backup))
+				require.Contains(g, backup.String(), `["old","new"]`)
+				g.stop()
+				require.Equal(g, !hasFiles, strings.Contains(log.String(), "through memory"))
+			}
 		})
-		return
 	}
-	temporary := t.TempDir()
-	child := launch.Start(t, "child", launch.Rerun(t, variable+"=1", "TMPDIR="+temporary, "TMP="+temporary))
-	child.AwaitLog("restoring")
-
-	child.Kill()
-
-	left, err := filepath.Glob(filepath.Join(temporary, "jraft-*"))
-	require.NoError(t, err)
-	require.Empty(t, left)
 }
 
 // The leader must neither crash, nor send a backup that its state machine has not tried.

@@ -107,7 +107,12 @@ func (r *Raft) runSnapshots() {
 // can't apply such entries, so they would keep the member from switching back to that library.
 func (r *Raft) compactRestore() {
 	last, n := r.logs.lastRestore.Load(), r.Node()
-	if last <= r.logs.base.Load() || uint64(n.Status().Applied) < last {
+	if last <= r.logs.base.Load() {
+		return
+	}
+	// A joint configuration may belong to a skip of the log, which hashicorp/raft would not respect. The entries then stay, to
+	// keep that library from running.
+	if s := n.Status(); uint64(s.Applied) < last || s.Configuration.Joint() {
 		return
 	}
 	if uint64(r.snapshots.current().Last.Index) < last {

@@ -182,6 +182,18 @@ func (s *snapshotStore) All() []jraft.SnapshotMeta {
 	return nil
 }
 
+// listedFrom returns the newest snapshot that the program's store lists, or nil if there is none at index or later.
+func (s *snapshotStore) listedFrom(index uint64) (*SnapshotMeta, error) {
+	all, err := s.store.List()
+	if err != nil || len(all) == 0 || all[0].Index < index {
+		return nil, err
+	}
+	return new(*all[0]), nil
+}
+
+// showsLiveStore compares what List and Open have returned for a snapshot. A live store learns the size only in Open.
+func showsLiveStore(listed, opened *SnapshotMeta) bool { return listed.Size == 0 && opened.Size > 0 }
+
 // open opens the requested snapshot. If the store no longer has it, open may return a newer one. Snapshots are matched
 // by the term and index of their last entry, because some stores change a snapshot's ID.
 func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadCloser, error) {
@@ -195,7 +207,7 @@ func (s *snapshotStore) open(want jraft.SnapshotMeta) (*SnapshotMeta, io.ReadClo
 	if err != nil {
 		return nil, nil, err
 	}
-	if listed.Size == 0 && m.Size > 0 {
+	if showsLiveStore(&listed, m) {
 		s.live.Store(true)
 	}
 	s.mu.Lock()
@@ -288,6 +300,8 @@ type snapshotWriter struct {
 	sink   SnapshotSink
 	meta   jraft.SnapshotMeta
 	closed bool
+	// doubt is an error after which the store may have the snapshot nevertheless. Commit returns it.
+	doubt error
 }
 
 func (w *snapshotWriter) Write(p []byte) (int, error) { return w.sink.Write(p) }
@@ -310,7 +324,27 @@ func (w *snapshotWriter) close() error {
 	return nil
 }
 
+// settle takes the result of persisting and closing a snapshot, and returns the result for the node.
+//
+// With a snapshot of a joint configuration, the log may skip to the index of a backup. The node then discards its log if the
+// snapshot succeeds, and continues that log if the snapshot fails before Commit. So both answers must agree with what a restart
+// would find in the store. If Commit fails, the member stops.
+func (w *snapshotWriter) settle(err error) error {
+	if !w.meta.Configuration.Joint() {
+		return err
+	}
+	listed, listErr := w.store.listedFrom(uint64(w.meta.Last.Index))
+	if listed == nil && listErr == nil {
+		return cmp.Or(err, fmt.Errorf("the SnapshotStore does not list the snapshot with the index %d", w.meta.Last.Index))
+	}
+	w.doubt = errors.Join(err, listErr)
+	return nil
+}
+
 func (w *snapshotWriter) Commit() (jraft.SnapshotMeta, error) {
+	if w.doubt != nil {
+		return jraft.SnapshotMeta{}, w.doubt
+	}
 	if err := w.close(); err != nil {
 		return jraft.SnapshotMeta{}, err
 	}

@@ -160,3 +160,67 @@ func TestTrialIsMarkedBeforeTheStateMachineReads(t *testing.T) {
 		require.Equal(g, []uint64{1, 1, 0}, marks, "the trial, the member's own state, and the backup")
 	})
 }
+
+// durableText is a durable state machine whose snapshot is just the last command.
+type durableText struct {
+	text     atomic.Value
+	isBroken atomic.Bool
+}
+
+func (d *durableText) Apply(l *Log) any { d.text.Store(string(l.Data)); return nil }
+
+func (d *durableText) Snapshot() (FSMSnapshot, error) {
+	text, _ := d.text.Load().(string)
+	return persistFunc(func(sink SnapshotSink) error {
+		_, err := io.WriteString(sink, text)
+		return err
+	}), nil
+}
+
+func (d *durableText) Restore(r io.ReadCloser) error {
+	if d.isBroken.Load() {
+		return errors.New("broken")
+	}
+	text, err := io.ReadAll(r)
+	d.text.Store(string(text))
+	return err
+}
+
+// A live store lists no size either, but a snapshot of no bytes is a real one.
+func TestDurableStateGetsAMissedSnapshotOfNoBytes(t *testing.T) {
+	for name, miss := range map[string]func(g *testGroup, leader, follower *testMember){
+		"from the leader": func(g *testGroup, leader, follower *testMember) {
+			g.isolate(follower)
+			g.write(leader, "y", "")
+			g.must(leader.Snapshot())
+			settle()
+			g.connect(follower)
+		},
+		"from a backup": func(g *testGroup, leader, _ *testMember) {
+			require.NoError(g, leader.Restore(&SnapshotMeta{Version: 1}, strings.NewReader(""), 0))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, ours, func(g *testGroup) {
+				g.prepare = func(m *testMember) {
+					m.fsm, m.snaps = &durableText{}, must(NewFileSnapshotStore(g.TempDir(), 2, io.Discard))
+					m.config.NoSnapshotRestoreOnStart, m.config.TrailingLogs, m.config.LogOutput = true, 0, io.Discard
+				}
+				leader, follower := g.found(3), g.members[2]
+				state := follower.fsm.(*durableText)
+				g.write(leader, "x")
+				settle()
+				state.isBroken.Store(true)
+				miss(g, leader, follower)
+				settle()
+				g.must(follower.Shutdown())
+				require.Equal(g, "x", state.text.Load())
+
+				state.isBroken.Store(false)
+				g.restart(follower)
+
+				require.Equal(g, "", state.text.Load())
+			})
+		})
+	}
+}

@@ -12,8 +12,10 @@ import (
 // deferred removal does not run after a kill. So such a copy is a [TempFile], or is in a [TempDir] if it needs a name.
 
 // TempFile creates a file in [os.TempDir]. The system deletes the file when it is closed, or when the process ends in any way.
-func TempFile() (*os.File, error) {
-	return openTemp(filepath.Join(os.TempDir(), "jraft-"+rand.Text()))
+func TempFile() (*os.File, error) { return tempFileIn(os.TempDir()) }
+
+func tempFileIn(dir string) (*os.File, error) {
+	return openTemp(filepath.Join(dir, "jraft-"+rand.Text()))
 }
 
 // The names within a TempDir are unusual, so that the cleanup can't hit a directory of another program.

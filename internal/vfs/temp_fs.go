@@ -13,17 +13,25 @@ import (
 type TempFS struct {
 	// FS has the directories, and an empty file for each name in contents.
 	FS
+	// dir is the directory of the operating system that provides the space.
+	dir string
 
 	mu       sync.Mutex
 	contents map[string]*os.File
 }
 
-// NewTempFS returns an empty file system.
-func NewTempFS() *TempFS { return &TempFS{FS: NewMem(nil), contents: map[string]*os.File{}} }
+// NewTempFS returns an empty file system that takes its space from dir. It fails if it can't create files there.
+func NewTempFS(dir string) (*TempFS, error) {
+	probe, err := tempFileIn(dir)
+	if err != nil {
+		return nil, wrapShortage(err)
+	}
+	return &TempFS{FS: NewMem(nil), dir: dir, contents: map[string]*os.File{}}, probe.Close()
+}
 
 // Create implements FS.
 func (t *TempFS) Create(name string) (File, error) {
-	content, err := TempFile()
+	content, err := tempFileIn(t.dir)
 	if err != nil {
 		return nil, wrapShortage(err)
 	}
@@ -87,7 +95,7 @@ func (t *TempFS) Remove(name string) error {
 }
 
 // Free implements FS.
-func (t *TempFS) Free(string) (int64, error) { return OS().Free(os.TempDir()) }
+func (t *TempFS) Free(string) (int64, error) { return OS().Free(t.dir) }
 
 // Close frees the space of all files.
 func (t *TempFS) Close() {

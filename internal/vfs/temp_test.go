@@ -91,7 +91,8 @@ func TestNextTempDirRemovesOnlyThatOfAKilledProcess(t *testing.T) {
 }
 
 func TestTempFSKeepsContentAcrossRenames(t *testing.T) {
-	files := vfs.NewTempFS()
+	files, err := vfs.NewTempFS(t.TempDir())
+	require.NoError(t, err)
 	defer files.Close()
 	require.NoError(t, files.MkdirAll("new"))
 	for _, name := range []string{"new/a", "new/b", "newer"} {
@@ -115,6 +116,6 @@ func TestTempFSKeepsContentAcrossRenames(t *testing.T) {
 		_, err = f.Size()
 		require.ErrorIs(t, err, fs.ErrClosed, "the space is freed")
 	}
-	_, err := files.Open("new/a")
+	_, err = files.Open("new/a")
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
