@@ -133,18 +133,17 @@ func (s *stream) prepareLoop() {
 	}
 }
 
-// retryHoles allocates the holes of a sparse last segment, once the whole segment would fit. An attempt that fails would take
-// all free space, which a snapshot may need.
+// retryHoles allocates the holes of a sparse last segment, once the disk has room for them.
 func (s *stream) retryHoles() {
 	p := &s.preparer
 	if p.sparse == nil {
 		return
 	}
-	// The lock guards the maker, and keeps Write from beginning another segment.
+	// The lock keeps Write from beginning another segment.
 	s.spares.mu.Lock()
 	defer s.spares.mu.Unlock()
 	isLast := p.sparse == s.lastFile.Load()
-	if !isLast || (s.spares.maker.free() >= p.sparseBytes && !vfs.FillHoles(p.sparse.file, p.sparseBytes)) {
+	if !isLast || !vfs.FillHoles(p.sparse.file, p.sparseBytes) {
 		p.sparse = nil
 	}
 }

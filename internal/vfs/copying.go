@@ -19,16 +19,19 @@ func CreateInPlace(files FS, name string) (File, error) {
 	return f, err
 }
 
-// FillHoles allocates the space of a preallocated file again, because a sparse copy, as by rsync -S, lacks that space. It
-// changes no content. It reports whether the disk is too full. Other failures are ignored, because they only leave the holes.
+// FillHoles allocates the first size bytes of a preallocated file again, because a sparse copy, as by rsync -S, lacks that
+// space. It changes no content. It allocates nothing if the holes need more than half of the free space, because a snapshot
+// needs room too, and ext4 keeps what a failed attempt has taken.
+//
+// FillHoles reports whether the caller should try again when the disk has more room. Other failures are ignored, because they
+// only leave the holes.
 func FillHoles(file File, size int64) (lacksRoom bool) {
 	o, ok := file.(osFile)
-	return ok && IsFull(allocate(o.f, size))
+	return ok && fillHoles(o.f, size)
 }
 
-// FillHolesOf is like [FillHoles], for a file of the operating system. It returns the error, so that the caller can try
-// again when the disk has room.
-func FillHolesOf(f *os.File, size int64) error { return allocate(f, size) }
+// FillHolesOf is like [FillHoles], for a file of the operating system.
+func FillHolesOf(f *os.File, size int64) (lacksRoom bool) { return fillHoles(f, size) }
 
 // WhyCopiedIn is like [WhyCopied], but takes a file name. It returns "" unless files is the operating system's [FS].
 func WhyCopiedIn(files FS, name string) string {

@@ -106,14 +106,14 @@ type holes struct {
 	retryAbove int64
 }
 
-// fillHoles allocates the space of all pages, once. On a full disk, it tries again when there is more room. It leaves
+// fillHoles allocates the space of all pages, once. If they don't fit, it tries again when there is more room. It leaves
 // out the end of the file, which bbolt extends far ahead without allocating it.
 func (s *Store) fillHoles() {
 	if s.holes.areFilled {
 		return
 	}
 	if free := s.diskFree(); free > s.holes.retryAbove {
-		s.holes.areFilled = !vfs.IsFull(vfs.FillHolesOf(s.f, s.used))
+		s.holes.areFilled = !vfs.FillHolesOf(s.f, s.used)
 		s.holes.retryAbove = min(free, math.MaxInt64-leftFree) + leftFree
 	}
 }
