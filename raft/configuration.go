@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -269,12 +270,12 @@ func samePeers(a, b []Peer) bool {
 	if len(a) != len(b) {
 		return false
 	}
-	for _, p := range a {
-		if !slices.Contains(b, p) {
-			return false
-		}
+	// Most calls compare a list with a copy of itself.
+	if slices.Equal(a, b) {
+		return true
 	}
-	return true
+	byID := func(p, q Peer) int { return cmp.Compare(p.ID, q.ID) }
+	return slices.Equal(slices.SortedFunc(slices.Values(a), byID), slices.SortedFunc(slices.Values(b), byID))
 }
 
 func hasPeer(list []Peer, id PeerID) bool {
