@@ -9,7 +9,7 @@ import (
 
 // ParsePeers parses a list such as "n1=10.0.0.1:7000,n2=10.0.0.2:7000", for instance from a flag, an environment
 // variable or a file. Commas or line breaks separate the peers. Spaces around ids and addresses, and a trailing comma,
-// are ignored. An empty list has no peers.
+// are ignored. So is the rest of a line from a # that begins the line or follows a space. An empty list has no peers.
 //
 // It rejects obvious mistakes, such as an unexpanded variable ("a:$PORT"), port 70000, or two peers with the same
 // address. It accepts addresses for a custom dialer, such as "unix:/run/raft.sock". It also accepts "localhost:0",

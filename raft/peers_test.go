@@ -9,10 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestParsePeersToleratesWhitespace(t *testing.T) {
+func TestParsePeersToleratesWhitespaceAndComments(t *testing.T) {
 	for _, list := range []string{
 		"n1=a:1,n2=b:2,", " n1 = a:1 ,\tn2= b:2 , ", "n1=a:1,n2=b:2\r\n", "\ufeffn1=a:1,n2=b:2",
 		"n1=a:1\nn2=b:2\n", "\r\nn1=a:1,\r\n\r\n  n2=b:2,\r\n", "n1=a:1,\u00a0n2=b:2",
+		"\ufeff# voters\r\nn1=a:1, # rack 1, zone=a\r\n  #n3=c:3\r\nn2=b:2\t#\r\n",
 	} {
 		peers, err := raft.ParsePeers(list)
 		require.NoError(t, err, "%q", list)
@@ -26,7 +27,7 @@ func TestMistypedAddresses(t *testing.T) {
 		"not expanded": {"a:$PORT", "$(HOST):7000", "a:${PORT}", "a:%PORT%", "{{.Host}}:1"},
 		"unprintable":  {"a\u200b:7000", "a:1\x1bc", "a\xff:1"},
 		"not a URL":    {"http://a", "https://a/raft"},
-		"it contains":  {"a: 7000", "a:7000;", "a:7000 # first", `"a:7000"`, "=a:7000", "<host>:1"},
+		"it contains":  {"a: 7000", "a:7000;", "a:7000#first", `"a:7000"`, "=a:7000", "<host>:1"},
 	} {
 		for _, addr := range addrs {
 			_, err := raft.ParsePeers("n1=" + addr)
