@@ -584,6 +584,32 @@ func TestStopWithoutSuccessor(t *testing.T) {
 	})
 }
 
+// Each process ends after its Stop, which closes its connections.
+func TestLastStopsWaitForNoSuccessor(t *testing.T) {
+	for _, size := range []int{2, 3, 5} {
+		for _, order := range []string{"leaders first", "followers first", "a follower, then leaders"} {
+			bubble.Run(t, fmt.Sprint(size, " ", order), func(t *testing.T) {
+				c := newMemoryCluster(t, size, func(o *node.Options) { o.ElectionTimeout = time.Second })
+				c.setLinks(transport.Link{DelayMin: time.Millisecond, DelayMax: time.Millisecond})
+				next := c.leader()
+				for len(c.nodes) > 0 {
+					time.Sleep(20 * time.Millisecond)
+					takesLeader := order == "leaders first" || (order != "followers first" && len(c.nodes) < size)
+					for _, next = range c.nodes {
+						if (next.Status().Role == node.Leader) == takesLeader {
+							break
+						}
+					}
+					id, began := next.Status().ID, time.Now()
+					c.stop(id)
+					require.Less(t, time.Since(began), 100*time.Millisecond, "%d members are left", len(c.nodes))
+					require.NoError(t, c.transports[id].Close())
+				}
+			})
+		}
+	}
+}
+
 // TestFailoverAfterBreak ends the leader's process: its connections break.
 func TestFailoverAfterBreak(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -257,6 +257,42 @@ func TestHostHandsAllLeadershipOverAtOnce(t *testing.T) {
 	})
 }
 
+func TestLastHostWaitsForNoSuccessor(t *testing.T) {
+	for _, idle := range []time.Duration{0, time.Minute} {
+		inRack(t, 3, func(t *testing.T, r *rack) {
+			r.boxes[0].add(r.found(numberedGroups(6)...)...)
+			time.Sleep(idle)
+			for _, b := range r.boxes {
+				time.Sleep(20 * time.Millisecond)
+				began := time.Now()
+				require.NoError(t, b.Stop(t.Context()))
+				require.Less(t, time.Since(began), 100*time.Millisecond, "%s after %v", b.options.ID, idle)
+				require.NoError(t, b.options.Transport.Close())
+			}
+		})
+	}
+}
+
+// The processes' heartbeats stand in for the replies of a sleeping group.
+func TestTransferInASleepingGroupIsRefusedOnlyIfTheTargetIsDown(t *testing.T) {
+	inRack(t, 3, func(t *testing.T, r *rack) {
+		r.boxes[0].add(r.found("g")...)
+		n := r.boxes[0].node("g")
+		for _, to := range []raft.PeerID{"h1", "h0"} {
+			time.Sleep(time.Minute)
+			require.True(t, n.Status().Sleeping)
+			_, err := n.TransferLeadership(t.Context(), to)
+			require.NoError(t, err)
+		}
+		r.boxes[2].halt()
+		time.Sleep(time.Minute)
+		began := time.Now()
+		_, err := n.TransferLeadership(t.Context(), "h2")
+		require.ErrorIs(t, err, raft.ErrCatchUp)
+		require.Zero(t, time.Since(began))
+	})
+}
+
 func TestHostStopsAmidStartsAndRemovals(t *testing.T) {
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b := r.boxes[0]

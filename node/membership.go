@@ -128,12 +128,13 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 //
 // During the transfer no commands are accepted: [Node.Apply] and [Node.SubmitWait] wait, and [Node.Submit] fails with
 // [raft.ErrTransferring]. If the target does not take over within an election timeout, the transfer ends with
-// [raft.ErrCatchUp], and the old leader continues. To call a transfer off, transfer leadership to the member that
+// [raft.ErrCatchUp], and the old leader continues. A target that has been silent for two election timeouts gets that
+// error at once, and commands don't wait. To call a transfer off, transfer leadership to the member that
 // leads. If the target has already won its election, it takes over anyway. While that is possible, the commands of
 // [Node.SubmitWait] wait for up to one more election timeout.
 //
-// Other errors are [raft.ErrNotElectable] (the target is not a voter or must not lead, or no voter
-// responds), [raft.ErrChangeInProgress], [raft.ErrTransferring] (another transfer is in progress),
+// Other errors are [raft.ErrNotElectable] (the target is not a voter or must not lead, or too few voters
+// respond), [raft.ErrChangeInProgress], [raft.ErrTransferring] (another transfer is in progress),
 // [raft.ErrNotAllowed], [raft.ErrNoLeader] and [raft.ErrRemoved]. Use [raft.OutcomeOf] to see whether
 // leadership may still change.
 func (n *Node) TransferLeadership(ctx context.Context, to raft.PeerID) (raft.PeerID, error) {

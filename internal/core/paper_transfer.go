@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -119,6 +120,9 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 		return to, nil
 	case l.transfer.to != "":
 		return to, fmt.Errorf("%w: to %s", raft.ErrTransferring, l.transfer.to)
+	case c.longSilent(c.peer(to)):
+		return to, fmt.Errorf("%w: %s has been silent for %v; this member still leads; try again when %s responds",
+			raft.ErrCatchUp, to, (c.now - c.peer(to).LastReply).Round(time.Millisecond), to)
 	}
 	c.startTransfer(to)
 	l.transfer.ids = append(l.transfer.ids, id)
@@ -137,6 +141,35 @@ func (c *Core) startTransfer(to raft.PeerID) {
 // mayLead reports whether v is a valid target for a leadership transfer from this member.
 func (c *Core) mayLead(v raft.Peer) bool {
 	return v.ID != c.o.ID && c.ranking().letsLead(v.ID) && !c.voteStatus(v.ID).suspended()
+}
+
+// longSilent reports whether a peer has not replied for so long that it counts as down.
+func (c *Core) longSilent(p *follower) bool {
+	return c.now-p.LastReply >= SilentAfter*c.o.ElectionTimeout
+}
+
+// isDown reports whether a peer is long silent, or its process has gone since its last reply.
+func (c *Core) isDown(p *follower) bool {
+	return c.longSilent(p) || p.support.absent || (p.brokenAt != 0 && p.brokenAt >= p.LastReply)
+}
+
+// lacksSuccessor reports whether a requested transfer to any voter is futile, because all voters that may lead are down,
+// or too many voters are down to elect one.
+func (c *Core) lacksSuccessor(t *transfer) bool {
+	if !t.anyone || t.agreed {
+		return false
+	}
+	conf := c.configuration()
+	if !slices.ContainsFunc(conf.Voters, func(v raft.Peer) bool { return c.mayLead(v) && !c.isDown(c.peer(v.ID)) }) {
+		return true
+	}
+	quorumOf := func(has func(*follower) bool) bool {
+		return ballotbox.Agreed(conf, func(id raft.PeerID) bool { return id == c.o.ID || has(c.peer(id)) })
+	}
+	// A new leader knows nothing of a voter that stopped before the election. It waits for such a voter's first reply only
+	// until it knows about a quorum.
+	return quorumOf(func(p *follower) bool { return p.HasReplied || c.isDown(p) }) &&
+		!quorumOf(func(p *follower) bool { return p.HasReplied && !c.isDown(p) })
 }
 
 // handOver makes a leader that is no longer a voter transfer its leadership, or step down if no voter can take over.
@@ -160,7 +193,7 @@ func (c *Core) advanceTransfer() {
 	t := &c.leading.transfer
 	c.chooseTarget(t)
 	p := c.peer(t.to)
-	if c.now >= t.until || (p == nil && t.to != "") {
+	if c.now >= t.until || (p == nil && t.to != "") || c.lacksSuccessor(t) {
 		c.abortTransfer(p)
 		return
 	}
@@ -236,6 +269,9 @@ func (c *Core) abortTransfer(p *follower) {
 	c.leading.transfer = transfer{}
 	var err error
 	switch {
+	case c.lacksSuccessor(&t):
+		err = fmt.Errorf("%w: too many voters are down for another one to take over; this member still leads",
+			raft.ErrNotElectable)
 	case t.to == "":
 		err = fmt.Errorf("%w: no other voter that may lead followed within %v; this member still leads",
 			raft.ErrNotElectable, c.o.ElectionTimeout)
@@ -311,7 +347,7 @@ func (c *Core) successor() (id raft.PeerID) {
 	var declined int
 	for _, v := range c.configuration().Voters {
 		p := c.peer(v.ID)
-		if !c.mayLead(v) || p == nil || !c.responsive(p) {
+		if !c.mayLead(v) || p == nil || !c.responsive(p) || c.isDown(p) {
 			continue
 		}
 		m := c.followerRank(p)

@@ -353,6 +353,60 @@ func TestTransferToADeadMemberIsAborted(t *testing.T) {
 	require.NoError(t, a.hand("c").Err)
 }
 
+func TestTransferToALongSilentVoterIsRefusedAtOnce(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	c.settle()
+	c.lose = func(m *raft.Message) bool { return m.From == "b" }
+	c.pass(SilentAfter * testElection)
+
+	id := a.transferTo("b")
+	a.propose("taken")
+	c.settle()
+	r, done := a.transferred(id)
+	require.True(t, done)
+	require.ErrorIs(t, r.Err, raft.ErrCatchUp)
+	require.ErrorContains(t, r.Err, "b has been silent for")
+	require.False(t, r.Unknown)
+	require.Equal(t, []string{"taken"}, a.commands())
+
+	c.lose = nil
+	c.pass(2 * testHeartbeat)
+	require.NoError(t, a.hand("b").Err)
+}
+
+func TestTransferToAnyVoterEndsOnceNoneCanWin(t *testing.T) {
+	c := newCluster(t, "a", "b", "c", "d", "e")
+	c.member("e").crash()
+	a := c.elect("a")
+	c.settle()
+	c.member("d").crash()
+	c.breakFrom("d")
+	c.lose = only[*message.TimeoutNow]
+	id := a.transferTo("")
+	c.pass(testHeartbeat)
+	_, done := a.transferred(id)
+	require.False(t, done, "three voters can elect a successor")
+
+	c.member("c").crash()
+	c.breakFrom("c")
+	c.settle()
+	r, done := a.transferred(id)
+	require.True(t, done)
+	require.ErrorIs(t, r.Err, raft.ErrNotElectable)
+	require.ErrorContains(t, r.Err, "too many voters are down")
+	require.False(t, r.Unknown)
+}
+
+func TestVoterThatHasReconnectedIsASuccessor(t *testing.T) {
+	c := newCluster(t, "a", "b")
+	a := c.elect("a")
+	c.pass(testHeartbeat)
+	c.breakFrom("b")
+	c.pass(2 * testHeartbeat)
+	require.NoError(t, a.hand("").Err)
+}
+
 func TestTransferTwice(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")

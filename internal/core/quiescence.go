@@ -414,6 +414,9 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	}
 	b.live = link.Live(b.run)
 	b.absent = !b.live && (b.absent || link.Stalled || (link.Down() && changed && !b.standalone))
+	if !link.Up {
+		p.brokenAt = link.BrokenAt
+	}
 	if b.absent || (!link.Up && link.BrokenAt > p.LastReply) {
 		// The follower is unreachable, so its lag measurements are stale.
 		p.seen = nil
