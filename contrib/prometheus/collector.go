@@ -217,7 +217,7 @@ func (d *descs) collectWork(out chan<- prometheus.Metric, m *node.Metrics) {
 		for _, b := range h.Buckets {
 			buckets[b.Max.Seconds()] = b.Count
 		}
-		out <- prometheus.MustNewConstHistogram(d.byName[durations[i].name], h.Count, h.Sum.Seconds(),
+		out <- prometheus.MustNewConstHistogram(d.byName[durations[i].name], h.Count, h.Seconds,
 			buckets)
 	}
 	out <- d.metric(lastBackup, prometheus.GaugeValue, float64(max(m.LastBackup.Unix(), 0)))
