@@ -92,7 +92,8 @@ type SnapshotWriter interface {
 	// own backup to the stream.
 	//
 	// In the default store, AddFile fails if the disk has damaged a file since an earlier snapshot linked
-	// that file under the same name. A group's only voter logs an error instead.
+	// that file under the same name, unless the file was modified after that snapshot began, or just before. A group's
+	// only voter logs an error instead.
 	AddFile(name, path string) error
 }
 
