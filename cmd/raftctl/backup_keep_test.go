@@ -89,7 +89,10 @@ func TestFailedBackupReplacesNoGoodOne(t *testing.T) {
 	for _, flag := range []string{"--keep=0", "--stale", "--partial", "--diverged", "--except=a"} {
 		ctl(t, cli.ExitUsage, "backup", dir, "--keep=1", flag)
 	}
-	require.Contains(t, ctl(t, cli.ExitFailed, "backup", dir), "is a directory of backups")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", dir), "or add --keep")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", t.TempDir()), "name a new file in that directory")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", filepath.Join(dir, "missing", "b")), "missing does not exist")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", "~/b.backup"), "no shell has expanded the ~")
 	ctl(t, cli.ExitUsage, "backup", "-", "--keep=1")
 	ctl(t, cli.ExitUsage, "backup", dir, "--verify-with=queue")
 	require.Equal(t, []string{good}, filesLike(t, dir, "*backup*"))

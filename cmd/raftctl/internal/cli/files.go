@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -15,6 +17,9 @@ import (
 
 // NewFile creates a file, and calls write to fill it. The file appears only when it is complete and durable.
 func NewFile(name string, write func(io.Writer) error) (bytes int64, err error) {
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return 0, Failed(fmt.Errorf("%s is a directory", name), "name a new file in that directory")
+	}
 	if _, err := os.Lstat(name); err == nil {
 		return 0, Failed(fmt.Errorf("%s exists", name), "choose another name, or remove the file")
 	}
@@ -37,6 +42,9 @@ const IncompleteSuffix = ".incomplete"
 // replaceFile is like NewFile, but replaces an older file.
 func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
 	dir, err := vfs.NewTempDir(filepath.Dir(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, Failed(fmt.Errorf("the directory %s does not exist", filepath.Dir(name)), adviceForMissing(name))
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -58,6 +66,13 @@ func replaceFile(name string, write func(io.Writer) error) (bytes int64, err err
 		return 0, err
 	}
 	return info.Size(), cmp.Or(vfs.OS().SyncDir(filepath.Dir(name)), gaps)
+}
+
+func adviceForMissing(name string) string {
+	if strings.HasPrefix(name, "~") {
+		return "write the full path, because no shell has expanded the ~"
+	}
+	return "create that directory, or name a file in another one"
 }
 
 // WriteFile writes a file that only its owner can read. It atomically replaces an existing file.
