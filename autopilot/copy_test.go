@@ -1,6 +1,7 @@
 package autopilot_test
 
 import (
+	"bytes"
 	"context"
 	"os"
 	"path/filepath"
@@ -11,6 +12,10 @@ import (
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/typed"
 )
 
 // An image of machine 2 boots at another address, and is given its place. Then the original starts.
@@ -38,5 +43,39 @@ func TestMemberAndItsCopyDoNotBothVote(t *testing.T) {
 		defer cancel()
 		_, err = s.pilots[1].Node().Apply(ctx, []byte("x"))
 		require.Error(s, err)
+	})
+}
+
+// A backup is tried on a machine that has the real group's seeds. Then a real seed starts alone, with a new disk.
+func TestEmptySeedDoesNotJoinAHeldCopy(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(s *site) {
+		app := typed.New[int]()
+		launch := func(id rune) *autopilot.Pilot {
+			o := s.member(id)
+			o.StateMachine = app.NewMachine()
+			p, err := autopilot.Launch(s.Context(), o, s.Options)
+			require.NoError(s, err)
+			s.pilots[id-'0'] = p
+			return p
+		}
+		launch('1')
+		launch('2')
+		n, err := launch('0').Wait()
+		require.NoError(s, err)
+		var backup bytes.Buffer
+		_, err = n.Backup(s.Context(), &backup)
+		require.NoError(s, err)
+		s.wipe("012")
+
+		held, err := snapshot.HoldExport(&backup)
+		require.NoError(s, err)
+		_, err = node.Import(node.Options{ID: "7", Dir: filepath.Join(s.dir, "7"), Peers: []raft.Peer{{ID: "7", Addr: "m7:1"}}}, held)
+		require.NoError(s, err)
+		empty, scratch := launch('0'), launch('7')
+		time.Sleep(time.Minute)
+
+		require.Equal(s, "7", ids(scratch.Node().Status().Configuration.Members()))
+		require.Nil(s, empty.Node())
 	})
 }

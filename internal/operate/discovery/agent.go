@@ -73,6 +73,8 @@ type Member struct {
 	// NeedsLeader is true if this process can't work without reaching the leader. It then requests a leadership
 	// transfer when the leader is unreachable; see handover.go.
 	NeedsLeader bool
+	// Held is true while the group's side effects are paused, as in a copy that was imported with --hold.
+	Held bool
 }
 
 // Agent runs the discovery protocol for one machine. It is not safe for concurrent use.
@@ -170,6 +172,9 @@ func (a *Agent) Waiting() string {
 			"machine, or start it with another id and an empty directory"
 	case a.member.Configuration.Index == 0:
 		return "this machine asks to join, and waits for a leader to add it"
+	case a.member.Leader.ID == "" && a.member.Held && len(a.seeds) == 0:
+		return "this member is held and is no seed, so it may be a copy, and asks only its stored peers for the leader. " +
+			"If it belongs to the real group, add its address to its seeds"
 	case a.member.Leader.ID == "":
 		return "this machine asks the seeds for the leader"
 	}
@@ -270,6 +275,10 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > callerExpiryRounds })
 	maps.DeleteFunc(a.leaveRequests, func(_ raft.PeerID, round int) bool { return a.round-round > callerExpiryRounds })
 	a.seeds = seeds
+	if a.member != nil && a.member.Held && !slices.Contains(seeds, a.o.Self.Addr) {
+		// This may be a copy that has inherited the seeds of the real group. An empty seed would join it.
+		a.seeds = nil
+	}
 	to := a.recipients()
 	a.extraAddrs = nil
 	c := a.card()

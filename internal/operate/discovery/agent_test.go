@@ -338,3 +338,21 @@ func TestDepartureIsStoredWhereverRoomAppears(t *testing.T) {
 	require.NoError(t, successor.Observe(after))
 	require.True(t, mayRejoin(successor), "the follower has stored the record")
 }
+
+func TestHeldMemberContactsSeedsOnlyIfItIsOne(t *testing.T) {
+	voters := raft.Configuration{Index: 5, Voters: []raft.Peer{{ID: "a", Addr: "a:1"}, {ID: "b", Addr: "b:1"}}}
+	contacts := func(m Member, seeds ...string) (*Agent, []string) {
+		a := agent(t, Record{ID: "a", Dir: 1}, nil)
+		require.NoError(t, a.Observe(m))
+		_, to := a.Begin(seeds)
+		return a, to
+	}
+	_, to := contacts(Member{Configuration: voters}, "s:1")
+	require.Contains(t, to, "s:1")
+	_, to = contacts(Member{Configuration: voters, Held: true}, "s:1", "a:1")
+	require.Contains(t, to, "s:1")
+
+	a, to := contacts(Member{Configuration: voters, Held: true}, "s:1")
+	require.Equal(t, []string{"a:1", "b:1"}, to)
+	require.Contains(t, a.Waiting(), "add its address to its seeds")
+}
