@@ -87,7 +87,9 @@ spec:
         - --http=:8080
         - --dir=/data/kv
         - --drain=10s # until all nodes know that this member gets no more requests
-        # - --tls=/tls # and the two other lines with "tls"
+        - --plain-http
+        - --plain-raft # the NetworkPolicy keeps others out
+        # - --tls=/tls # in place of --plain-raft, with the two other lines with "tls"
         envFrom: # the last one wins
         - configMapRef: {name: kv}
         - configMapRef: {name: kv-first-start, optional: true}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"os/exec"
 	"regexp"
@@ -37,4 +38,17 @@ func TestManifest(t *testing.T) {
 	require.Greater(t, len(args), 5)
 	out, err := exec.Command(os.Args[0], append(args, "--help")...).CombinedOutput()
 	require.NoError(t, err, string(out))
+}
+
+func TestPlainTextBeyondLoopbackNeedsAFlag(t *testing.T) {
+	for args, flag := range map[string]string{
+		"--peers=n1=kv-0.invalid:7000 --listen=127.0.0.1:0":    "--plain-raft",
+		"--peers=n1=127.0.0.1:7000 --listen=:0":                "--plain-raft",
+		"--addr=127.0.0.1:7000 --listen=127.0.0.1:0 --http=:0": "--plain-http",
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // A member that does start ends at once.
+		err := member(ctx, new(store), append(strings.Fields(args), "--id=n1", "--dir", t.TempDir()))
+		require.ErrorContains(t, err, flag, args)
+	}
 }

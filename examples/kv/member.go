@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"net"
 	"net/http"
 	"path"
 	"path/filepath"
@@ -43,9 +45,6 @@ func configure(args []string) (_ *service.Config, err error) {
 	flags := flag.NewFlagSet("kv member", flag.ExitOnError)
 	c := service.Flags(flags, service.Config{
 		Name: "kv", HTTP: "127.0.0.1:8201", RequestTimeout: requestTime, Authorize: authorize,
-		// Allow connections without TLS. The deployment in kubernetes.yaml restricts access with a network policy
-		// instead.
-		PlainRaft: true, PlainHTTP: true,
 		Node: node.Options{Dir: "data", Version: versionAppend},
 	})
 	flags.Var(flags.Lookup("hold-version").Value, "version", "the same as --hold-version")
@@ -97,8 +96,16 @@ func listen(c *service.Config) (*grpctransport.Transport, error) {
 			grpctransport.WithTLSFiles(file("tls.crt"), file("tls.key"), file("ca.crt")))
 	} else if c.PlainRaft {
 		options = append(options, grpctransport.WithPlaintext())
+	} else if !isLoopback(c.Addr) || !isLoopback(cmp.Or(c.Listen, c.Addr)) {
+		return nil, errors.New("beyond loopback, whoever reaches a member without TLS can read and change all data: " +
+			"use --tls, or --plain-raft on a network that only members reach")
 	}
 	return grpctransport.Listen(cmp.Or(c.Listen, c.Addr), options...)
+}
+
+func isLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // expire proposes the deletion of expired keys once a second, while this member leads. It does no harm if two members

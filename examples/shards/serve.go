@@ -48,6 +48,7 @@ func serve(ctx context.Context, args []string) (err error) {
 	bootstrap := flags.Bool("bootstrap", false, "bootstrap the shards: for the cluster's first start only")
 	secrets := flags.String("tls", "", "`directory` with tls.crt, tls.key and ca.crt")
 	plain := flags.Bool("plain-raft", false, "let processes talk beyond loopback without TLS")
+	plainHTTP := flags.Bool("plain-http", false, "serve HTTP beyond loopback, although this example has no HTTPS")
 	attached := flags.Bool("attached", false, "stop when the standard input is closed")
 	_ = flags.Parse(args)
 	var warnings []string
@@ -87,7 +88,7 @@ func serve(ctx context.Context, args []string) (err error) {
 	// fail to connect, and try elsewhere.
 	var web *service.Server
 	if err = s.startShards(ctx, *bootstrap); err == nil {
-		web, err = (&service.Config{Name: "shards", HTTP: s.self.HTTP, PlainHTTP: true,
+		web, err = (&service.Config{Name: "shards", HTTP: s.self.HTTP, PlainHTTP: *plainHTTP,
 			Authorize: authorize, RequestTimeout: requestTime}).ListenHTTP()
 	}
 	if err != nil {
