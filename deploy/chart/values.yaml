@@ -11,8 +11,8 @@ replicas: 3
 # The number of voters of each group: 3 tolerate the loss of one pod, and 5 the loss of two.
 # It can be raised later, but not lowered, and not by helm rollback either.
 voters: 3
-# Never put two pods on one node. Set this in production, before the pods get volumes that tie them to their nodes.
-onePodPerNode: false
+# Never put two pods on one node, where they would fail together. Turn this off only to try the chart on fewer nodes than pods.
+onePodPerNode: true
 
 # Where the pods keep the state: memory, or disk for their volumes. By default the program decides. A program that
 # doesn't set Config.Node.State refuses disk. One from before release 9 refuses both.

@@ -40,7 +40,6 @@ func TestChartValues(t *testing.T) {
 	objects := render(t, "deploy/chart", `
 monitoring: {scrape: true, alerts: true}
 caSecret: trust
-onePodPerNode: true
 affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: rack}]}}
 topologySpreadConstraints: [{topologyKey: row}]
 podLabels: {team: a, app.kubernetes.io/name: other}
@@ -71,6 +70,13 @@ backup: {schedule: "@daily", keep: 7, storage: {existingClaim: safe}, rclone: {d
 	require.NotContains(t, objects["StatefulSet"], `"other"`, "podLabels must not override the selector")
 	require.NotContains(t, objects, "ServiceAccount")
 	require.NotContains(t, objects, "PersistentVolumeClaim")
+}
+
+func TestChartKeepsPodsOnDifferentNodes(t *testing.T) {
+	slow.Test(t)
+	require.Regexp(t, `"podAntiAffinity":{"requiredDuringScheduling.*"topologyKey":"kubernetes.io/hostname"`,
+		render(t, "deploy/chart", "")["StatefulSet"])
+	require.NotContains(t, render(t, "deploy/chart", "onePodPerNode: false")["StatefulSet"], "podAntiAffinity")
 }
 
 func TestChartChoosesWhereTheStateIs(t *testing.T) {

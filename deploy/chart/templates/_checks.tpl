@@ -9,6 +9,7 @@
 {{- include "jraft.checkName" . }}
 {{- include "jraft.checkTrust" . }}
 {{- include "jraft.checkNodes" . }}
+{{- include "jraft.checkSharing" . }}
 {{- if lt $replicas $voters }}
   {{- fail (printf "replicas is %d, and must be at least voters, which is %d" $replicas $voters) }}
 {{- end }}
@@ -84,6 +85,23 @@ Kubernetes marks its pods as unready although their containers still count as re
   {{- end }}
   {{- if and $serves $lost }}
     {{- fail (printf "%s is on the node %s, which is unreachable, so a rollout would stop a pod that the quorum may need. Bring the node back, or switch it off and release its pods: kubectl taint node %[2]s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute. Repeat this command when %[1]s is ready" $lost.metadata.name $lost.spec.nodeName) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Refuses onePodPerNode while two pods share a node. The rollout would stall at a pod that can't be scheduled again. */}}
+{{- define "jraft.checkSharing" -}}
+{{- if .Values.onePodPerNode }}
+  {{- $name := include "jraft.name" . }}
+  {{- $podOn := dict }}
+  {{- range until (int .Values.replicas) }}
+    {{- $pod := printf "%s-%d" $name . }}
+    {{- with dig "spec" "nodeName" "" (lookup "v1" "Pod" $.Release.Namespace $pod) }}
+      {{- if hasKey $podOn . }}
+        {{- fail (printf "%s and %s share the node %s, and would fail together. To accept that, set onePodPerNode: false. Otherwise move %[2]s first: cordon the node, and delete that pod, and its volume if that is local" (get $podOn .) $pod .) }}
+      {{- end }}
+      {{- $_ := set $podOn . $pod }}
+    {{- end }}
   {{- end }}
 {{- end }}
 {{- end }}
