@@ -195,7 +195,7 @@ func TestKeptBackupsOfACluster(t *testing.T) {
 			return isReport
 		}))
 		require.Contains(t, ctl(t, 0, "backup", dir, "--keep=1"), "warning: the backup is good")
-		ctl(t, 0, "restore", good, "--yes")
+		ctl(t, 0, "restore", good, "--hold=false", "--yes")
 		require.Equal(t, want, s.notes())
 	})
 }

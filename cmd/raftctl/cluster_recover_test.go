@@ -95,7 +95,7 @@ func TestClusterHasLostAMajorityAndAWholeGroup(t *testing.T) {
 			ctlUntil(t, cli.ExitUnknown, "is marked as drained, but is not empty", "drain", id, "--retire", "--yes", "--timeout", "30s")
 		}
 		require.Contains(t, ctl(t, 0, "groups", "--state", "unavailable"), "\nlost ")
-		ctl(t, 0, "restore", file, "--group", "lost", "--yes")
+		ctl(t, 0, "restore", file, "--group", "lost", "--hold=false", "--yes")
 		ctlUntil(t, 0, "1 ok", "members", "--check", "--spare", "1")
 		require.Equal(t, map[string]string{"lost": "saved"}, s.notes())
 	})

@@ -150,7 +150,7 @@ func TestBrokenGroupsDoNotBlockABackupAndAreRestored(t *testing.T) {
 		require.Contains(t, ctl(t, 0, "restore", file+".incomplete", "--yes"), "(hang, panic)")
 		_, err = readNote.Do(s.patience(), held, struct{}{})
 		require.NoError(t, err, "a group that works is restored in place")
-		ctl(t, 0, "restore", old, "--except", "sound", "--yes")
+		ctl(t, 0, "restore", old, "--except", "sound", "--hold=false", "--yes")
 		require.Equal(t, want, s.notes())
 		time.Sleep(10 * time.Second)
 		require.Contains(t, ctl(t, 0, "members", "--check"), "3 groups of cluster shop, 3 ok")
@@ -175,10 +175,10 @@ func TestLostGroupHoldsUpNoBackupAndIsRestored(t *testing.T) {
 		require.Contains(t, backup.String(), `"missing"`)
 
 		// The group could still serve behind a partition, until its process is given up.
-		out := ctl(t, cli.ExitUnknown, "restore", file, "--group", name, "--yes", "--timeout", "20s")
+		out := ctl(t, cli.ExitUnknown, "restore", file, "--group", name, "--hold=false", "--yes", "--timeout", "20s")
 		require.Contains(t, out, "those that are gone for good")
 		ctl(t, 0, "drain", "n2", "--retire", "--yes", "--timeout", "1m")
-		ctl(t, 0, "restore", file, "--group", name, "--yes", "--timeout", "1m")
+		ctl(t, 0, "restore", file, "--group", name, "--hold=false", "--yes", "--timeout", "1m")
 		require.Equal(t, want, s.notes())
 
 		// The retired process returns, and a drain must not suggest that its disk is empty.
@@ -199,7 +199,7 @@ func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
 		s := virtualSite(t, "mall", 3, "m1", "m2", "m3")
 		require.Contains(t, ctl(t, cli.ExitFailed, "restore", file, "--yes"), "use --from shop")
 		s.cutUploads(1)
-		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", file, "--from", "shop", "--yes"),
+		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", file, "--from", "shop", "--hold=false", "--yes"),
 			"repeat the command")
 		s.before.Store(nil)
 		served := s.notes()
@@ -217,7 +217,7 @@ func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
 		require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check"), "a restore is unfinished")
 		require.Contains(t, ctl(t, cli.ExitDamage, "backup", file+"2"), "it is being restored")
 
-		require.Contains(t, ctl(t, 0, "restore", file, "--from", "shop", "--yes"), "Restored 3 groups")
+		require.Contains(t, ctl(t, 0, "restore", file, "--from", "shop", "--hold=false", "--yes"), "Restored 3 groups")
 		require.Equal(t, want, s.notes())
 		time.Sleep(10 * time.Second)
 		require.Contains(t, ctl(t, 0, "members", "--check"), "3 groups of cluster mall, 3 ok")
@@ -238,12 +238,12 @@ func TestGroupIsRestoredUnderAnotherName(t *testing.T) {
 		require.Contains(t, ctl(t, cli.ExitFailed, "restore", all, "-g", "c", "--yes"), "--from")
 		require.Contains(t, ctl(t, 0, "restore", one, "-g", "b", "--from", "shop/a"),
 			"The present state of group b is lost")
-		ctl(t, 0, "restore", one, "-g", "b", "--from", "shop/a", "--yes")
-		ctl(t, 0, "restore", all, "-g", "c", "--from", "shop/b", "--yes")
+		ctl(t, 0, "restore", one, "-g", "b", "--from", "shop/a", "--hold=false", "--yes")
+		ctl(t, 0, "restore", all, "-g", "c", "--from", "shop/b", "--hold=false", "--yes")
 		require.Equal(t, map[string]string{"a": "today", "b": "a", "c": "b"}, s.notes())
 
 		s.cutUploads(0)
-		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", one, "-g", "d", "--from", "shop/a", "--yes"),
+		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", one, "-g", "d", "--from", "shop/a", "--hold=false", "--yes"),
 			"raftctl delete-group d~restore")
 		require.Contains(t, ctl(t, 0, "delete-group", "d~restore"), "give up")
 		ctl(t, 0, "delete-group", "d~restore", "--yes")
@@ -261,7 +261,7 @@ func TestRestoreOfALongHistoryTakesFewEntries(t *testing.T) {
 		writeOldBackup(t, file, history)
 
 		for _, name := range []string{"new", "young"} {
-			ctl(t, 0, "restore", file, "--group", name, "--from", "/old", "--yes")
+			ctl(t, 0, "restore", file, "--group", name, "--from", "/old", "--hold=false", "--yes")
 			require.Equal(t, "old", s.notes()[name])
 		}
 		time.Sleep(10 * time.Second)
@@ -319,7 +319,7 @@ func TestRestoreIntoAClusterInFormat1(t *testing.T) {
 			}
 			return true
 		}))
-		require.Contains(t, ctl(t, 0, "restore", file, "--yes"), "keep the clients away")
+		require.Contains(t, ctl(t, 0, "restore", file, "--hold=false", "--yes"), "keep the clients away")
 		require.Equal(t, want, s.notes())
 	})
 }
@@ -339,7 +339,7 @@ func TestRestoreStatesTheSizeOfTheBackup(t *testing.T) {
 			}
 			return false
 		}))
-		ctl(t, 0, "restore", file, "--yes")
+		ctl(t, 0, "restore", file, "--hold=false", "--yes")
 		require.Regexp(t, `^\d{3,}$`, <-sizes)
 	})
 }
@@ -375,7 +375,7 @@ func TestFailingOrHangingGroupsDoNotBlockBackupOrRestoreOfOthers(t *testing.T) {
 			s.overwrite(name, "a mistake")
 		}
 		s.holdRequests("/restore")
-		out = ctl(t, cli.ExitUnknown, "restore", file, "--yes", "--timeout", "20s")
+		out = ctl(t, cli.ExitUnknown, "restore", file, "--hold=false", "--yes", "--timeout", "20s")
 		require.Contains(t, out, "2 groups (a, b) failed")
 		require.Contains(t, out, "10 of 12 groups")
 		want["a"], want["b"] = "a mistake", "a mistake"

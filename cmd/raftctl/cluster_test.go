@@ -209,8 +209,8 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	ctl(t, 0, "backup", file, "--group", "acme")
 	ctl(t, 0, "delete-group", "acme", "--yes")
 	ctl(t, 0, "create-group", "acme")
-	ctl(t, cli.ExitFailed, "restore", file, "--group", "..", "--yes")
-	ctl(t, 0, "restore", file, "--group", "acme", "--yes")
+	ctl(t, cli.ExitFailed, "restore", file, "--group", "..", "--hold=false", "--yes")
+	ctl(t, 0, "restore", file, "--group", "acme", "--hold=false", "--yes")
 	require.Equal(t, map[string]string{"acme": "first", "..": ""}, s.notes())
 
 	s.stops["n2"]()
@@ -242,7 +242,7 @@ func TestLongClusterSaysWhatToDo(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "acme.backup")
 	ctl(t, 0, "backup", file, "--group", "acme")
 	ctl(t, 0, "delete-group", "acme", "--yes")
-	ctl(t, 0, "restore", file, "--group", "acme", "--yes")
+	ctl(t, 0, "restore", file, "--group", "acme", "--hold=false", "--yes")
 
 	// The last process of a zone can't be emptied until the zone has another.
 	ctlUntil(t, cli.ExitUnknown, "acme: no process can take the replica",
@@ -314,9 +314,9 @@ func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {
 			}
 			return false
 		}))
-		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", file, "--yes"), "repeat the command")
+		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", file, "--hold=false", "--yes"), "repeat the command")
 		s.before.Store(nil)
-		require.Contains(t, ctl(t, 0, "restore", file, "--yes"), "Restored 10 groups")
+		require.Contains(t, ctl(t, 0, "restore", file, "--hold=false", "--yes"), "Restored 10 groups")
 		require.Equal(t, want, s.notes())
 		ctlUntil(t, 0, "10 groups of cluster shop, 10 ok", "members", "--check")
 		for _, stop := range s.stops {

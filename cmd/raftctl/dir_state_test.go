@@ -64,7 +64,7 @@ func TestDirectoryWithStateOnDisk(t *testing.T) {
 	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "recover", dir), "make a new group from a state on disk")
 
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "snapshot")))
-	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "import", dir, file, "--id=n1", "--voter=n1=n1:1"), "it has a state on disk")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "import", dir, file, "--hold=false", "--id=n1", "--voter=n1=n1:1"), "it has a state on disk")
 }
 
 func TestMissingStateOnDiskIsPointedOut(t *testing.T) {

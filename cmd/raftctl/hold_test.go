@@ -123,16 +123,66 @@ func TestBackupIsTriedWithoutSideEffects(t *testing.T) {
 	ctl(t, 0, "backup", file, "-a", g.urls["n1"])
 	g.stop("n1")
 
-	imports := func(id string, flags ...string) string {
-		return ctl(t, 0, append(flags, "dir", "import", g.dir(raft.PeerID(id)), file, "--id", id, "--voter", id+"="+id+":7000")...)
+	imports := func(code int, id string, flags ...string) string {
+		return ctl(t, code, append(flags, "dir", "import", g.dir(raft.PeerID(id)), file, "--id", id, "--voter", id+"="+id+":7000")...)
 	}
-	require.Contains(t, imports("acting"), "use --hold")
-	require.Contains(t, imports("trial", "--hold=true"), "held until raftctl release")
+	require.Regexp(t, bothChoices, imports(cli.ExitFailed, "acting"))
+	require.NoDirExists(t, g.dir("acting"))
+	require.NotRegexp(t, "held|warning", imports(0, "acting", "--hold=false"))
+	require.Contains(t, imports(0, "trial", "--hold=true"), "held until raftctl release")
 	g.network = transport.NewNetwork(1)
 	g.start("trial")
 	ctlUntil(t, 0, "the group is held", "members", "-a", g.urls["trial"])
 	require.Contains(t, ctl(t, 0, "release", "--yes", "-a", g.urls["trial"]), "Released")
 	require.NotContains(t, ctl(t, 0, "members", "-a", g.urls["trial"]), "held")
+
+	// The copy has the names of the original, but is another group.
+	require.Regexp(t, bothChoices, ctl(t, cli.ExitFailed, "restore", file, "--yes", "-a", g.urls["trial"]))
+	ctl(t, 0, "restore", file, "--hold=false", "--yes", "-a", g.urls["trial"])
+	ctl(t, 0, "backup", file+"2", "-a", g.urls["trial"])
+	ctl(t, 0, "restore", file+"2", "--yes", "-a", g.urls["trial"])
+}
+
+// bothChoices matches the refusal of a typed backup that would act in another group.
+const bothChoices = "add --hold for a copy.* add --hold=false if"
+
+func TestBackupOfAClusterActsOnlyInItsOwnGroups(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		o, s := newOutbox(), newSite(t, 3, "n1", "n2", "n3")
+		s.program, s.virtual = programOf(o.app), true
+		s.start(s.ids...).fill()
+		ctl(t, 0, "create-group", "a", "b")
+		_, err := o.write.Do(s.patience(), s.up["n1"].Group("a"), "invoice")
+		require.NoError(t, err)
+		all, one := filepath.Join(t.TempDir(), "all"), filepath.Join(t.TempDir(), "one")
+		ctl(t, 0, "backup", all)
+		ctl(t, 0, "backup", one, "-g", "a")
+		o.repair()
+		o.requireSent(t, map[string]int{"a": 1})
+		refused := func(args ...string) {
+			t.Helper()
+			require.Regexp(t, bothChoices, ctl(t, cli.ExitFailed, append([]string{"restore", "--yes"}, args...)...))
+		}
+
+		for _, file := range []string{all, one} {
+			refused(file, "--from", "shop/a", "-g", "b")
+			refused(file, "--from", "shop/a", "-g", "new")
+		}
+		require.NotContains(t, ctl(t, 0, "groups"), "new")
+
+		// One group of the archive has been created again. The other group must not be restored either.
+		ctl(t, 0, "delete-group", "b", "--yes")
+		refused(all)
+		ctl(t, 0, "create-group", "b")
+		refused(all)
+		o.requireSent(t, map[string]int{"a": 1})
+
+		ctl(t, 0, "restore", all, "--except", "b", "--yes")
+		o.requireSent(t, map[string]int{"a": 2})
+		ctl(t, 0, "restore", one, "--from", "shop/a", "-g", "b", "--hold=false", "--yes")
+		o.requireSent(t, map[string]int{"a": 2, "b": 1})
+	})
 }
 
 func TestOtherStateMachinesAreNeitherHeldNorReleased(t *testing.T) {

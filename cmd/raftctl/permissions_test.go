@@ -129,7 +129,7 @@ func (f *fleet) addMachine() {
 }
 
 func (f *fleet) restoreOldest() {
-	command := "restore ~/oldest.backup --yes"
+	command := "restore ~/oldest.backup --hold=false --yes"
 	if _, isOneGroup := f.Oldest["default"]; isOneGroup && f.hasManyGroups() {
 		command += " --group default"
 	}
@@ -224,7 +224,7 @@ func (f *fleet) importOldest(ids ...raft.PeerID) {
 	}
 	for _, id := range ids {
 		require.NoError(f, os.MkdirAll(f.disk(id), 0o700))
-		f.ctl(fmt.Sprintf("dir import ~/%s/data ~/oldest.backup --id %[1]s%s", id, voters))
+		f.ctl(fmt.Sprintf("dir import ~/%s/data ~/oldest.backup --hold=false --id %[1]s%s", id, voters))
 	}
 	f.start(ids...)
 	f.Want = maps.Clone(f.Oldest)
@@ -346,7 +346,7 @@ func (f *fleet) turnHostsIntoCluster() {
 func (f *fleet) tryBackup() {
 	f.settings("scratch").Seeds = []string{"scratch:7000"}
 	require.NoError(f, os.Mkdir(f.disk("scratch"), 0o700))
-	f.ctl("dir import ~/scratch/data ~/oldest.backup --id scratch --voter scratch=scratch:7000")
+	f.ctl(fmt.Sprint("dir import ~/scratch/data ~/oldest.backup --id scratch --voter scratch=scratch:7000 --hold=", f.Kind == typedKind))
 	f.startAside("scratch", func() {
 		time.Sleep(10 * time.Second)
 		f.loseEachDisk()

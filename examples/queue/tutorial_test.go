@@ -55,7 +55,7 @@ func TestLongTutorialOutside(t *testing.T) {
 
 // disasters continues the tutorial. The first part is a trial of the backup beside the group.
 const disasters = "```console" + `
-$ raftctl dir import trial queue.backup --id trial --voter trial=10.0.0.5:7000
+$ raftctl dir import trial queue.backup --id trial --voter trial=10.0.0.5:7000 --hold
 n5$ queue --id trial --dir trial --addr 10.0.0.5:7000 --http 10.0.0.5:8080 &
 $ curl -s http://10.0.0.5:8080/jobs
 [{"id":1,"payload":"invoice"},{"id":2,"payload":"receipt"}]

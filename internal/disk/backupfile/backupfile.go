@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/format"
@@ -33,15 +34,17 @@ type Backup struct {
 	// Meta is all that the header says about the state.
 	Meta raft.SnapshotMeta
 
-	// content reads the data after the header.
-	content *bufio.Reader
+	// acts peeks at the data after the header when it is first called, and remembers the result.
+	acts func() bool
 }
 
 // Acts reports whether a group restored from this backup could fire timers or send events by itself. State machines of
 // package typed can, unless the backup marks those actions as paused. Call Acts before reading the backup.
-func (b *Backup) Acts() bool {
+func (b *Backup) Acts() bool { return b.acts() }
+
+func acts(content *bufio.Reader) bool {
 	// Ignore the error. If the backup is truncated, the caller finds out when it reads the backup.
-	head, _ := b.content.Peek(format.TypedHeadBytes)
+	head, _ := content.Peek(format.TypedHeadBytes)
 	flags, isTyped := format.TypedFlags(head)
 	return isTyped && flags&format.TypedHeld == 0
 }
@@ -144,7 +147,8 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Backup{Reader: io.MultiReader(&head, buffered), Cluster: cluster, Group: group, content: buffered}
+	b := &Backup{Reader: io.MultiReader(&head, buffered), Cluster: cluster, Group: group,
+		acts: sync.OnceValue(func() bool { return acts(buffered) })}
 	if b.Size, err = snapshot.SizeOfExport(bytes.NewReader(head.Bytes())); err != nil {
 		return nil, err
 	}

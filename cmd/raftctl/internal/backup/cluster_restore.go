@@ -49,7 +49,7 @@ type clusterRestore struct {
 func (t *restorer) restoreCluster(
 	ctx context.Context, c *remote.ClusterClient, b *Input, flags restoreFlags,
 ) error {
-	r := &clusterRestore{ClusterClient: c, hold: t.hold, replace: flags.replace}
+	r := &clusterRestore{ClusterClient: c, hold: t.hold.On, replace: flags.replace}
 	if err := r.match(ctx, b, t.client.Group(), flags); err != nil {
 		return err
 	}
@@ -60,6 +60,16 @@ func (t *restorer) restoreCluster(
 	chosen := map[raft.GroupID]*remote.Client{}
 	for name := range r.names {
 		chosen[name] = c.Client
+	}
+	if t.ownGroupOnly && (b.Archive != nil || b.Acts()) {
+		if chosen, err = r.workingGroups(ctx, isNew); err != nil {
+			return err
+		}
+	}
+	if b.Archive == nil {
+		if err := t.checkHold(ctx, b.Backup, chosen[b.Group]); err != nil {
+			return err
+		}
 	}
 	if b.Archive != nil {
 		err = t.verifyAll(ctx, b, chosen, flags.yes)
@@ -102,6 +112,26 @@ func (t *restorer) restoreCluster(
 	return t.restoreOne(ctx, r, b)
 }
 
+// workingGroups returns a client for the group that will receive each backup. If the restore would have to create one of
+// those groups, it returns the error of [HoldRequired], because all groups of a cluster are typed.
+func (r *clusterRestore) workingGroups(ctx context.Context, isNew bool) (map[raft.GroupID]*remote.Client, error) {
+	if isNew {
+		return nil, HoldRequired()
+	}
+	if err := r.look(ctx, false); err != nil {
+		return nil, err
+	}
+	clients := map[raft.GroupID]*remote.Client{}
+	for source, name := range r.names {
+		g, exists := r.existing[name]
+		if !exists || !works(g) {
+			return nil, HoldRequired()
+		}
+		clients[source] = r.ReplicasOf(g)
+	}
+	return clients, nil
+}
+
 func (t *restorer) restoreOne(ctx context.Context, r *clusterRestore, b *Input) error {
 	u := &upload{backup: b, size: -1}
 	if b.file != nil {
@@ -113,7 +143,7 @@ func (t *restorer) restoreOne(ctx context.Context, r *clusterRestore, b *Input) 
 	if err != nil {
 		return err
 	}
-	return t.output.Print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+HeldNote(t.hold))
+	return t.output.Print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+t.hold.Note())
 }
 
 // match selects the backup's groups to restore, and their new names. To catch a wrong file, it rejects a backup of

@@ -1,34 +1,75 @@
 package backup
 
 import (
+	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 )
 
+// A typed backup acts: the group that loads it fires its timers and delivers its events. Only the operator knows whether
+// that group replaces the backup's group, or is a copy beside it. So --hold has no default, unless the backup goes back
+// into the group that it was taken from.
+
+const holdChoices = "add --hold for a copy, which then waits for raftctl release; or add --hold=false if " +
+	"this group replaces the real one, and must do that work"
+
+// Hold is the flag --hold.
+type Hold struct {
+	// On is true if the group must fire no timers and deliver no events until "raftctl release".
+	On      bool
+	command *cobra.Command
+}
+
 // HoldFlag adds the flag --hold to a command.
-func HoldFlag(c *cobra.Command, hold *bool) {
-	c.Flags().BoolVar(hold, "hold", false,
-		"ring no alarm, deliver no event and run no background work until raftctl release")
+func HoldFlag(c *cobra.Command, h *Hold) {
+	h.command = c
+	c.Flags().BoolVar(&h.On, "hold", false, "ring no alarm, deliver no event and run no background work until "+
+		"raftctl release; a typed backup needs --hold or --hold=false, except in its own group")
 }
 
-// WarnOfActing warns that a restore without --hold will fire the backup's pending timers and send its pending events
-// again. Call it before reading the backup.
-func WarnOfActing(o *cli.Output, b *Input, hold bool) {
-	if hold || (b.Archive == nil && !b.Acts()) {
-		return
-	}
-	fmt.Fprintln(o.Messages, "warning: a group acts on a backup at once. If the program has alarms or deliveries, all "+
-		"that was pending in the backup happens again. To only look at the data, use --hold")
-}
+// IsGiven reports whether the command line has --hold or --hold=false.
+func (h Hold) IsGiven() bool { return h.command.Flags().Changed("hold") }
 
-// HeldNote returns a reminder to run "raftctl release" after an import or restore with --hold. Without that flag it
+// Note returns a reminder to run "raftctl release" after an import or restore with --hold. Without that flag it
 // returns "".
-func HeldNote(hold bool) string {
-	if !hold {
+func (h Hold) Note() string {
+	if !h.On {
 		return ""
 	}
 	return ". Alarms, deliveries and background work are held until raftctl release"
+}
+
+// HoldRequired returns the refusal to load a typed backup into another group while --hold is not given.
+func HoldRequired() error {
+	return cli.Failed(errors.New("the backup would go into another group than the one it was taken from, which would "+
+		"at once ring its alarms, deliver its events and run its background work"), holdChoices)
+}
+
+// checkHold refuses a backup that would act unasked in the target group. Call it before reading the backup.
+func (t *restorer) checkHold(ctx context.Context, b *backupfile.Backup, target *remote.Client) error {
+	if !t.ownGroupOnly || !b.Acts() {
+		return nil
+	}
+	life, err := target.Life(ctx)
+	if err == nil && (life == "" || life != adminjson.Hex(b.Life)) {
+		return HoldRequired()
+	}
+	return err
+}
+
+// warnOfActing warns that a restore without --hold will fire the backup's pending timers and send its pending events
+// again. Call it before reading the backup.
+func (t *restorer) warnOfActing(b *Input) {
+	if t.hold.IsGiven() || (b.Archive == nil && !b.Acts()) {
+		return
+	}
+	fmt.Fprintln(t.output.Messages, "warning: a group acts on a backup at once. If the program has alarms or deliveries, all "+
+		"that was pending in the backup happens again. To only look at the data, use --hold")
 }

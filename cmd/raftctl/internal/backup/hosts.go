@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -121,7 +122,7 @@ func (t *restorer) restoreAll(ctx context.Context, b *Input, except []string, ye
 		return t.output.Planned(plan)
 	}
 	return t.uploadAll(ctx, b, clients, false, func(one *backupfile.Backup) error {
-		_, err := uploadOnce(one).send(ctx, clients[one.Group], t.hold)
+		_, err := uploadOnce(one).send(ctx, clients[one.Group], t.hold.On)
 		return err
 	})
 }
@@ -153,9 +154,14 @@ func (t *restorer) verifyAll(
 		return nil
 	}
 	verify := func(one *backupfile.Backup) error { return store.VerifyExport(one) }
-	if _, err := t.eachBackup(ctx, b, chosen, "verified", verify); err != nil {
+	_, err := t.eachBackup(ctx, b, chosen, "verified", verify)
+	switch {
+	case errors.As(err, new(*cli.Failure)):
+		return cli.InContext(err)
+	case err != nil:
 		return Unusable(b.name, err)
 	}
+	t.ownGroupOnly = false // eachBackup has checked every group
 	return nil
 }
 
@@ -193,7 +199,7 @@ func (t *restorer) uploadAll(
 	done, err = done-len(left), cmp.Or(err, first)
 	if err == nil {
 		return t.output.Print(map[string]any{"restored": true, "groups": done},
-			"done. Restored "+cli.CountGroups(done)+HeldNote(t.hold))
+			"done. Restored "+cli.CountGroups(done)+t.hold.Note())
 	}
 	f := cli.InContext(err)
 	slices.Sort(left)
@@ -210,7 +216,7 @@ func (t *restorer) uploadAll(
 }
 
 // eachBackup passes the backup of each chosen group in the archive to the callback, and returns how many calls
-// succeeded.
+// succeeded. It stops at a backup that needs --hold.
 func (t *restorer) eachBackup(
 	ctx context.Context, b *Input, chosen map[raft.GroupID]*remote.Client, verb string,
 	use func(*backupfile.Backup) error,
@@ -220,6 +226,9 @@ func (t *restorer) eachBackup(
 	err := b.Archive.Each(func(one *backupfile.Backup) (err error) {
 		if chosen[one.Group] == nil {
 			return nil
+		}
+		if err := t.checkHold(ctx, one, chosen[one.Group]); err != nil {
+			return err
 		}
 		one.Reader = io.TeeReader(one.Reader, &m.bytes)
 		if err = use(one); err == nil {

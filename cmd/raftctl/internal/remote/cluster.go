@@ -261,6 +261,26 @@ func (c *Client) resolveGroup(ctx context.Context) error {
 	return err
 }
 
+// Life returns the random ID of the client's group, as the first member that knows it reports it. The result is empty if
+// no member that answers knows the ID.
+func (c *Client) Life(ctx context.Context) (string, error) {
+	var silent []error
+	for _, addr := range c.addrs {
+		limited, cancel := context.WithTimeout(ctx, ReadTime)
+		s, err := c.status(limited, addr)
+		cancel()
+		if err != nil {
+			silent = append(silent, err)
+		} else if s.Life != "" {
+			return s.Life, nil
+		}
+	}
+	if len(silent) == len(c.addrs) {
+		return "", c.Unanswered(errors.Join(silent...))
+	}
+	return "", nil
+}
+
 // ClusterLife returns a unique ID for the cluster. It uses the random ID of the Raft group that stores the list of all
 // groups, because that group outlives the others.
 func (c *Client) ClusterLife(ctx context.Context) (uint64, error) {

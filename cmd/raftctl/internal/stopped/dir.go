@@ -395,7 +395,7 @@ func (d *directory) diverged() bool {
 func (t *dirTool) importCommand() *cobra.Command {
 	var id, group, cluster string
 	var voters, learners []string
-	var hold bool
+	var hold backup.Hold
 	c := &cobra.Command{Use: "import DIR FILE", Args: cobra.ExactArgs(2),
 		Short: "Create the data directory of a member of a new group from a backup",
 		Long: `Stop all members of the old group first, for good. Then run this once for each member of the
@@ -406,10 +406,11 @@ raftctl add --witness.
 If the program sets Options.Store or Options.Snapshots, name the same stores with --bolt-log,
 --log-dir and --snapshot-dir. They are created.
 
-To try a backup, add --hold: otherwise the new group rings the backup's alarms, and delivers its
-events. You need not stop the old group, if the new one has other addresses: members find each
-other by those in --voter and --learner. If the two groups meet, they refuse each other.`,
-		Example: `  raftctl dir import /data/n1 backup --id n1 --voter n1=10.0.0.1:7000 --voter n2=10.0.0.2:7000`,
+A typed backup needs --hold=false if the new group replaces the old one: it then rings the backup's
+alarms, and delivers its events. To try a backup, add --hold instead. You need not stop the old group
+then, if the new one has other addresses: members find each other by those in --voter and --learner.
+If the two groups meet, they refuse each other.`,
+		Example: `  raftctl dir import /data/n1 backup --hold=false --id n1 --voter n1=10.0.0.1:7000 --voter n2=10.0.0.2:7000`,
 		RunE: cli.Action(func(ctx context.Context, args []string) error {
 			first, badVoters := message.SplitPeers(voters)
 			others, badLearners := message.SplitPeers(cli.Items(learners...))
@@ -423,20 +424,22 @@ other by those in --voter and --learner. If the two groups meet, they refuse eac
 			defer b.Close()
 			if b.Archive != nil {
 				return cli.Failed(fmt.Errorf("%s is the backup of many groups", args[1]), fmt.Sprintf("a cluster needs no import: "+
-					"start the program with an empty directory and the cluster id %q, and run raftctl restore %s --yes against it. "+
-					"To only try the backup, start one process without seeds, and add --hold. On Hosts, start the groups "+
+					"start the program with an empty directory and the cluster id %q, and run raftctl restore %s --hold=false --yes against it. "+
+					"To only try the backup, start one process without seeds, and use --hold instead. On Hosts, start the groups "+
 					"empty and use raftctl restore, or unpack it with tar and import one group", b.Archive.Cluster, args[1]))
 			}
 			ofCluster, ofGroup := b.Cluster, b.Group
 			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),
 				Peers: first, Learners: others}
-			backup.WarnOfActing(t.output, b, hold)
+			if b.Acts() && !hold.IsGiven() {
+				return backup.HoldRequired()
+			}
 			export, err := store.RenameExport(b, o.Cluster, o.Group)
 			if err != nil {
 				return cli.Failed(err, "correct --cluster and --group")
 			}
-			if hold {
+			if hold.On {
 				if export, err = store.HoldExport(export); errors.Is(err, errors.ErrUnsupported) {
 					return cli.Failed(err, "leave out --hold, and keep the program itself from acting")
 				} else if err != nil {
@@ -461,7 +464,7 @@ other by those in --voter and --learner. If the two groups meet, they refuse eac
 			}
 			return t.output.Print(map[string]any{"dir": args[0], "last": position(meta.Last)},
 				fmt.Sprintf("done. %s has the state up to entry %v%s. Import the same backup for the other "+
-					"members, then start all of them", args[0], meta.Last, renamed+backup.HeldNote(hold)))
+					"members, then start all of them", args[0], meta.Last, renamed+hold.Note()))
 		})}
 	backup.HoldFlag(c, &hold)
 	f := c.Flags()
