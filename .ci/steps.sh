@@ -334,6 +334,7 @@ step_image() {
 # The Helm chart on a Kubernetes from packages, which has namespaces of its own and no route out.
 step_kubernetes() {
     local kube=test/kubernetes/kube.sh lacks
+    need_history
     export K=$WORK/kubernetes
     lacks=$($kube lacks | paste -s -d , -)
     [[ -z $lacks ]] || skip "its Kubernetes needs $lacks"

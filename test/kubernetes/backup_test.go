@@ -34,10 +34,10 @@ func (r *release) restoreBackups() {
 
 	shell := "set -a; . ./rclone.env\n" + regexp.MustCompile(`(?s)restore\(\) \{.*?\n\}\n`).FindString(r.manual)
 	r.refuse(shell+"restore /backups", file)
-	commands := []string{"restore /backups/FILE --yes", "kubectl exec -i queue-0 -- raftctl restore - --yes <~/queue.backup"}
+	commands := []string{"restore /backups/FILE --hold=false --yes", restoreFromFile}
 	if len(r.load.queues) == 1 {
 		commands = append(commands,
-			"rclone cat store:bucket/queue/FILE | kubectl exec -i queue-0 -- raftctl restore - --yes")
+			"rclone cat store:bucket/queue/FILE | kubectl exec -i queue-0 -- raftctl restore - --hold=false --yes")
 	}
 	for _, command := range commands {
 		require.True(r, strings.Contains(r.manual, command), "the manual lacks: %s", command)

@@ -38,7 +38,7 @@ func TestStateOnDisk(t *testing.T) {
 	r.checkStores()
 
 	restore := func() {
-		r.follow("kubectl exec -i queue-0 -- raftctl restore - --yes <~/queue.backup")
+		r.follow(restoreFromFile)
 		r.load.ids = maps.Clone(backedUp)
 		r.load.check()
 		r.checkStores()

@@ -53,7 +53,7 @@ func TestRenderedChart(t *testing.T) {
 	r.follow("kubectl create job first-backup --from=cronjob/queue-backup")
 	r.run("kubectl wait job first-backup --for=condition=Complete --timeout=5m")
 
-	r.set("onePodPerNode: true")
+	r.run("sed -i /onePodPerNode/d queue.yaml")
 	r.run(apply)
 	r.awaitOutput("kubectl get pod queue-2 -o jsonpath={..message}", "anti-affinity")
 }

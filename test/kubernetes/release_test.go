@@ -22,6 +22,7 @@ const (
 	unforcedUpgrade = "helm upgrade --install queue ./deploy/chart -f queue.yaml"
 	upgrade         = unforcedUpgrade + " --force-conflicts"
 	rolloutStatus   = "kubectl rollout status statefulset queue"
+	restoreFromFile = "kubectl exec -i queue-0 -- raftctl restore - --hold=false --yes <~/queue.backup"
 	pods            = "-l app.kubernetes.io/instance=queue"
 	// printAuthorities prints ca.crt of every Secret in the namespace.
 	printAuthorities = `kubectl get secrets -o 'go-template={{range .items}}{{with index .data "ca.crt"}}` +
@@ -70,7 +71,7 @@ func newRelease(t *testing.T, name string) *release {
 		r.awaitOutput("kubectl get pods -o name", "^$")
 	})
 	// The pods of all tests must fit on one small node.
-	r.set("resources: {requests: {cpu: 50m}}")
+	r.set("resources: {requests: {cpu: 50m}}", "onePodPerNode: false")
 	return r
 }
 

@@ -12,6 +12,11 @@ for example in queue tenants/server; do
 	$kube image "$name:2" "$out/service" "$out/raftctl"
 	$kube image "$name:crash" "$out/raftctl" # it does not know the flags
 done
+# The last release has its own Dockerfile and chart.
+last=$(git rev-list --topo-order --max-count=1 $(ls test/compat/testdata | sed -n 's/^v[0-9].*-//p')) out=$K/out/last
+mkdir -p "$out" && git archive "$last" | tar -x -C "$out"
+sed -n "s|/out/|$out/bin/|; s/^RUN \(.* go build \)/\1/p" "$out/deploy/Dockerfile" | (cd "$out" && MAIN=./examples/queue sh -e)
+$kube image queue:last "$out/bin/service" "$out/bin/raftctl"
 # These programs are in the module that has pebble. The Dockerfile's second build would edit that module's go.mod.
 for main in internal/diskqueue examples/keyspace; do
 	name=${main#*/} && out=$K/out/$name
