@@ -28,7 +28,7 @@ const never = 100 * 365 * 24 * time.Hour
 // --voters sets the number of replicas of each group, and "--label zone=NAME" sets the process's zone. If seed
 // addresses are configured, the process joins the cluster through them, or waits for "raftctl bootstrap". Until then
 // its readiness probe fails, and calls to the cluster block. Without seed addresses it forms a single-process cluster,
-// which is allowed only on loopback.
+// which is allowed only on loopback, and which opens no port for other processes unless it has TLS.
 //
 // The per-group options in Config.Node, such as Snapshot and State, apply to every group. Group, Peers, Learners, Store,
 // Snapshots and Witness must not be set. The optional adjust functions may change the options that RunCluster has
@@ -130,7 +130,7 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 	if c.isAlone() {
 		opts.Seeds, opts.Replicas = []string{n.Transport.Addr()}, 1
 		if opts.Admit == nil {
-			// Letting any process join is safe here, because a single-process cluster listens only on loopback.
+			// Letting any process join is safe here, because a single-process cluster has either TLS or no port.
 			opts.Admit = autopilot.AdmitAll
 		}
 	}

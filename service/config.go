@@ -59,8 +59,7 @@ type Config struct {
 	// routes. Requests send it as a bearer token, or by HTTP Basic authentication with any user name.
 	//
 	// It is required unless all addresses are on loopback, or Authorize is set. Without a password, the admin routes
-	// accept only the OS user that runs this process or, outside Linux, every local user. Set a password if there is a
-	// proxy in front, because its requests look local.
+	// only show the status, to clients on this machine: they refuse changes, backups and profiles.
 	Password string
 	// Authorize, if set, authorizes requests below /raft/ instead of Password; see [admin.WithAuthorize].
 	Authorize func(*http.Request) error

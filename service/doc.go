@@ -20,7 +20,8 @@
 // # Safe defaults
 //
 // On an address other than loopback, a process refuses to start without TLS, unless plain text is requested, and
-// without a password for the admin routes. It never bootstraps a group there by itself. The program's own routes are
+// without a password for the admin routes. It never bootstraps a group there by itself. On loopback, the admin routes
+// only show the status until they have a password. The program's own routes are
 // open to whoever reaches the port: authenticate their clients yourself. The duration and size of their requests, and
 // the time for reading a response, are limited.
 //

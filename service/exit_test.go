@@ -24,7 +24,7 @@ func TestAWrongSettingHasItsOwnExitCode(t *testing.T) {
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer busy.Close()
-	require.Equal(t, [2]int{1, 1}, codes("--addr", busy.Addr().String()))
+	require.Equal(t, [2]int{1, 1}, codes("--addr", busy.Addr().String(), "--id=n1", "--seeds", busy.Addr().String()))
 
 	t.Setenv(statefulSetVariable, "true")
 	require.Equal(t, wrong, codes())

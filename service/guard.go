@@ -20,7 +20,7 @@ import (
 // guard decides who may use the routes below /raft/.
 type guard struct {
 	authorize func(*http.Request) error
-	// local is true if the admin routes have no password, and accept only clients on this machine.
+	// local is true if the admin routes have no password, and only show the status to clients on this machine.
 	local bool
 }
 
@@ -37,19 +37,18 @@ func (s *Server) newGuard() guard {
 		return guard{authorize: c.checkPassword}
 	}
 	// Without a password, the service listens only on loopback. A local proxy could still relay remote requests
-	// unnoticed, so also check the client's OS user.
-	check := c.checkUser
-	if err := owner.Available(s.listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
-		check = c.checkLocal
-		c.log().Warn("service: /raft/ has no password, and this system does not identify the connecting user, so "+
-			"every local user and every client of a proxy can read and replace all data: set "+
-			c.variable("password")+" before you put a proxy in front", "error", err)
-	} else {
-		c.log().Warn("service: /raft/ has no password, so it serves only this process's user, but that "+
-			"includes the clients of a proxy that runs as this user: set "+c.variable("password")+
-			" before you put one in front", "uid", os.Geteuid())
+	// unnoticed, so serve only the status. Show that to as few clients as the system allows.
+	checkClient := c.checkUser
+	if owner.Available(s.listener.Addr().(*net.TCPAddr).AddrPort()) != nil {
+		checkClient = c.checkLocal
 	}
-	return guard{authorize: check, local: true}
+	return guard{local: true, authorize: func(r *http.Request) error {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			return fmt.Errorf("changes, backups and profiles need a password: restart the service with %s=SECRET in its "+
+				`environment, and give raftctl RAFTCTL_HEADER="Authorization: Bearer SECRET"`, c.variable("password"))
+		}
+		return checkClient(r)
+	}}
 }
 
 func (c *Config) checkPassword(r *http.Request) error {

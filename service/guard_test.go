@@ -14,9 +14,9 @@ import (
 	"github.com/jraft-go/jraft/admin"
 )
 
-func TestWithoutAPasswordTheStartWarnsOfProxies(t *testing.T) {
+func TestStartWarnsOfACommentInThePassword(t *testing.T) {
 	for password, warns := range map[string]bool{
-		"": true, "secret": false, "secret # the new one": true,
+		"": false, "secret": false, "secret # the new one": true,
 	} {
 		var log bytes.Buffer
 		s, _ := listen(t, Config{Password: password})
@@ -24,6 +24,29 @@ func TestWithoutAPasswordTheStartWarnsOfProxies(t *testing.T) {
 		s.HandleAdmin(func(...admin.Option) http.Handler { return http.NotFoundHandler() })
 		require.Equal(t, warns, bytes.Contains(log.Bytes(), []byte("WARN")), log.String())
 		require.Equal(t, warns, bytes.Contains(log.Bytes(), []byte("Q_PASSWORD")))
+	}
+}
+
+// These requests come from the service's own user, as do those of a tunnel.
+func TestWithoutAPasswordOnlyTheStatusIsServed(t *testing.T) {
+	t.Parallel()
+	c := onLoopback(t)
+	c.Authorize = nil
+	url, _ := runBank(t, c)
+	awaitStatus(t, 200, url+"/raft/readyz")
+
+	for _, path := range []string{"backup", "backup/done", "restore", "release", "members?remove=n1", "transfer", "snapshot",
+		"verify", "debug/pprof/heap", "debug/metrics"} {
+		refused := ask("POST", url+"/raft/"+path)
+		require.Equal(t, 403, refused.status, path)
+		require.Regexp(t, "_PASSWORD=SECRET.*RAFTCTL_HEADER", refused.body, path)
+	}
+	require.NotEqual(t, 200, ask("GET", url+"/raft/backup").status)
+	require.NotEqual(t, 200, ask("GET", url+"/raft/debug/pprof/heap").status)
+	const proxied = "X-Forwarded-For: 192.0.2.1"
+	for path, viaProxy := range map[string]int{"": 403, "status": 403, "members": 403, "healthz": 200, "readyz": 200} {
+		require.Equal(t, 200, ask("GET", url+"/raft/"+path).status, path)
+		require.Equal(t, viaProxy, ask("GET", url+"/raft/"+path, proxied).status, path)
 	}
 }
 

@@ -37,7 +37,7 @@ import (
 //
 // If seed addresses are configured (--seeds), package autopilot manages the membership: on its first start the member
 // joins the group, or waits for "raftctl bootstrap". Without seeds the member forms a group of one, which Run allows
-// only on loopback. A program that sets Node.Peers or Node.Bootstrap instead of seeds manages the members itself.
+// only on loopback. Unless it has TLS, it then opens no port for other members. A program that sets Node.Peers or Node.Bootstrap instead of seeds manages the members itself.
 //
 // With --witness or Node.Witness, the member votes and keeps the log, but has no state. Run does not call the routes
 // function then. Requests for the program's paths get the status 503, and so does /raft/readyz; to wait for a witness,
@@ -114,7 +114,7 @@ func (c *Config) run(
 	}
 	defer server.Close()
 	if c.Node.Transport == nil {
-		t, err := c.ListenRaft(transportOptions...)
+		t, err := c.openTransport(transportOptions)
 		if err != nil {
 			return err
 		}

@@ -55,11 +55,11 @@ func bankRoutes(n *node.Node, mux *http.ServeMux) {
 	})
 }
 
-// onLoopback returns a configuration with free ports and an empty directory.
+// onLoopback returns a configuration with free ports and an empty directory, whose admin routes need no password.
 func onLoopback(t *testing.T, args ...string) *Config {
 	c := parse(t, append([]string{"--addr", launch.Addr(t), "--http", launch.Addr(t),
 		"--dir", t.TempDir(), "--request-timeout=1m"}, args...)...)
-	c.Node.Logger = quiet
+	c.Node.Logger, c.Authorize = quiet, launch.AllowAll
 	return c
 }
 

@@ -66,6 +66,7 @@ func (s *state[V]) report(struct{}) (records int, _ error) {
 func runMember(args []string) error {
 	flags := flag.NewFlagSet(memberCommand, flag.ContinueOnError)
 	config := service.Flags(flags, service.Config{Name: testbed.Cluster, Node: node.Options{Bootstrap: node.BootstrapIfEmpty}})
+	config.Authorize = func(*http.Request) error { return nil } // it has only generated data, and listens on loopback
 	cache := flags.Int64("cache", 0, "keep the state on disk, with a cache of so many `bytes`")
 	indexes := flags.Bool("indexes", false, "give the Map two indexes")
 	shards := flags.Int("groups", 0, "run a cluster with so many groups")

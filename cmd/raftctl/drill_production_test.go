@@ -37,7 +37,6 @@ func TestLongProduction(t *testing.T) {
 	n1, scratch := g.members["n1"], newProcess(t)
 	g.members["scratch"] = scratch
 	ca := filepath.Join(g.dir, "tls", "n1", "ca.crt")
-	d.env = append(d.env, "QUEUE_PASSWORD=secret")
 	d.real = append(d.real, "localhost:7000", scratch.raft, "localhost:8080", scratch.http)
 	url := func(id string) string { return "https://" + g.members[id].http }
 	d.asked = func() []string {

@@ -35,7 +35,7 @@ func (g queues) start(id string) {
 // call sends a request to a member until it succeeds. The key keeps a repeated request from running twice.
 func (g queues) call(id, method, path, key string) (body string) {
 	require.Eventually(g, func() bool {
-		r, _ := http.NewRequestWithContext(g.Context(), method, "http://"+g.members[id].http+path, nil)
+		r, _ := http.NewRequestWithContext(g.Context(), method, "http://:secret@"+g.members[id].http+path, nil)
 		r.Header.Set("Idempotency-Key", key)
 		response, err := http.DefaultClient.Do(r)
 		if err != nil {
@@ -154,7 +154,8 @@ func TestLongDrillsUndoAMistakeInACluster(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	id := regexp.MustCompile(`acme\.[\w-]+`).FindString(ctl(t, 0, "members", "--group", "acme", "--addr", d.asked()[0]))
+	id := regexp.MustCompile(`acme\.[\w-]+`).FindString(ctl(t, 0, "members", "--group", "acme", "--addr", d.asked()[0],
+		"--header", "Authorization: Bearer secret"))
 	for i := range 3 {
 		g.call("n3", "POST", "/tenants/acme/jobs?payload=x", fmt.Sprint("snapshot", i))
 		g.call("n3", "POST", "/raft/snapshot?group="+id, "snapshot")

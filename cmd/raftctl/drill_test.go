@@ -241,7 +241,8 @@ func newProcesses(d *drill) *processes {
 		}
 	}
 	secret := base64.StdEncoding.EncodeToString([]byte(":secret"))
-	d.env = append(d.env, "KV_PASSWORD=secret", remote.HeaderVariable+"=Authorization: Basic "+secret)
+	d.env = append(d.env, "KV_PASSWORD=secret", "QUEUE_PASSWORD=secret", "TENANTS_PASSWORD=secret",
+		remote.HeaderVariable+"=Authorization: Basic "+secret)
 	g.ask("n1", "n2", "n3")
 	return g
 }
@@ -272,7 +273,7 @@ func (g *processes) await(probe string, ids ...string) {
 	g.Helper()
 	for _, id := range ids {
 		require.Eventually(g, func() bool {
-			r, err := http.Get("http://" + g.members[id].http + "/raft/" + probe)
+			r, err := http.Get("http://:secret@" + g.members[id].http + "/raft/" + probe)
 			if err == nil {
 				r.Body.Close()
 			}

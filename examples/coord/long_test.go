@@ -135,6 +135,7 @@ func runThroughFaults(t *testing.T, base string) {
 func (r *trial) ask(m *machine, method, path string) error {
 	request, err := http.NewRequestWithContext(r.t.Context(), method, m.url+path, nil)
 	require.NoError(r.t, err)
+	request.SetBasicAuth("", "secret")
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err

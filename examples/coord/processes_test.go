@@ -62,7 +62,7 @@ type machine struct {
 
 func (m *machine) start(release int) {
 	env := []string{"TEST_PROXIES=" + m.proxies, fmt.Sprint("TEST_RELEASE=", release)}
-	m.Process = launch.Start(m.t, m.id, launch.Self(env, m.args...))
+	m.Process = launch.Start(m.t, m.id, launch.Self(append(env, "COORD_PASSWORD=secret"), m.args...))
 }
 
 // startMachines starts three. Each names itself when it calls the webhook.

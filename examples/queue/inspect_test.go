@@ -20,10 +20,12 @@ func TestInspectMatchesTheRoutes(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	queue, dir, addr := launch.Build(t, "."), t.TempDir(), launch.Addr(t)
-	member := launch.Start(t, "n1", exec.Command(queue, "--dir", dir, "--addr", launch.Addr(t), "--http", addr))
+	cmd := exec.Command(queue, "--dir", dir, "--http", addr)
+	cmd.Env = append(cmd.Environ(), "QUEUE_PASSWORD=secret")
+	member := launch.Start(t, "n1", cmd)
 	call := func(method, path string) (body []byte) {
 		launch.Await(t, method+" "+path, func() error {
-			request, _ := http.NewRequest(method, "http://"+addr+path, nil)
+			request, _ := http.NewRequest(method, "http://:secret@"+addr+path, nil)
 			response, err := http.DefaultClient.Do(request)
 			if err != nil {
 				return err

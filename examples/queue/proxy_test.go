@@ -31,7 +31,7 @@ http {
 	server { listen %[6]s; location / { proxy_pass http://queue; proxy_next_upstream off; } }
 }`
 
-// TestLongBehindNginx runs the tutorial's queue on loopback, without a password.
+// TestLongBehindNginx runs the tutorial's queue on loopback. The first member has no password.
 func TestLongBehindNginx(t *testing.T) {
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("runs four processes: set JRAFT_LONG=1")
@@ -45,15 +45,18 @@ func TestLongBehindNginx(t *testing.T) {
 	var members []*launch.Process
 	for i, addr := range seeds {
 		id := fmt.Sprint("n", i+1)
-		members = append(members, launch.Start(t, id, exec.Command(queue, "--id", id, "--addr", addr,
-			"--http", ports[i], "--dir", t.TempDir(), "--seeds", strings.Join(seeds, ","),
-			"--election-timeout", "400ms")))
-		members[i].AwaitLog("WARN service: /raft/ has no password.*proxy that runs as this user")
+		cmd := exec.Command(queue, "--id", id, "--addr", addr, "--http", ports[i], "--dir", t.TempDir(),
+			"--seeds", strings.Join(seeds, ","), "--election-timeout", "400ms")
+		if i > 0 {
+			cmd.Env = append(cmd.Environ(), "QUEUE_PASSWORD=secret")
+		}
+		members = append(members, launch.Start(t, id, cmd))
+		members[i].AwaitLog("service: listening")
 	}
 	operate := func(args ...string) {
 		launch.Await(t, "raftctl "+args[0]+" succeeds", func() error {
 			cmd := exec.Command(raftctl, args...)
-			cmd.Env = []string{"RAFTCTL_ADDR=http://" + ports[0] + "/raft"}
+			cmd.Env = []string{"RAFTCTL_ADDR=http://:secret@" + ports[1] + "/raft"}
 			if out, err := cmd.CombinedOutput(); err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
@@ -61,7 +64,6 @@ func TestLongBehindNginx(t *testing.T) {
 		})
 	}
 	operate("bootstrap")
-	operate("backup", filepath.Join(t.TempDir(), "backup"))
 	operate("transfer", "n1")
 
 	dir := t.TempDir()
@@ -80,7 +82,7 @@ func TestLongBehindNginx(t *testing.T) {
 		method, path, _ := strings.Cut(route, " ")
 		status, body := send(method, proxy[0]+"/raft"+path, "", "")
 		require.Equal(t, 403, status, route)
-		require.Contains(t, body, "another user", route)
+		require.Contains(t, body, "QUEUE_PASSWORD", route)
 	}
 	status, _ := send("GET", proxy[0]+"/raft/healthz", "", "")
 	require.Equal(t, 200, status)

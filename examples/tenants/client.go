@@ -33,6 +33,7 @@ func send(ctx context.Context, method, url, key string, result any) error {
 		return err
 	}
 	r.Header.Set("Idempotency-Key", key)
+	r.SetBasicAuth("", password) // only the routes below /raft/ check it
 	answer, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err

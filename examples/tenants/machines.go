@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +18,9 @@ import (
 // deadAfter is how long a process may be silent before the cluster replaces its replicas. The value suits a demo; in
 // production it must be longer than a reboot takes.
 const deadAfter = 3 * time.Second
+
+// password guards the routes below /raft/. It is new for each run of the demo.
+var password = rand.Text()
 
 // machines are the processes of the demo.
 type machines struct {
@@ -62,7 +66,7 @@ func (m *machines) start(zone string) (err error) {
 	cmd := exec.Command(m.program, "--id", p.id, "--dir", p.id, "--label", "zone="+zone,
 		"--addr", addr, "--http", web, "--seeds", m.addrs[0][0]+","+m.addrs[1][0]+","+m.addrs[2][0],
 		"--dead-after", deadAfter.String(), "--election-timeout", "400ms")
-	cmd.Dir = m.dir
+	cmd.Dir, cmd.Env = m.dir, append(os.Environ(), "TENANTS_PASSWORD="+password)
 	if p.Process, err = child.Start(cmd, filepath.Join(m.dir, p.id+".log")); err != nil {
 		return err
 	}

@@ -123,8 +123,8 @@ The cluster runs until Ctrl-C. Its files are in %[1]s. Try:
   curl -X PUT %[2]s/tenants/mine
   curl -d payload=hello %[3]s/tenants/mine/jobs
   curl %[2]s/tenants/mine/jobs
-  export RAFTCTL_ADDR=%[2]s/raft
+  export RAFTCTL_ADDR=%[2]s/raft RAFTCTL_HEADER="Authorization: Bearer %[4]s"
   go run ./cmd/raftctl members
 
-The page is at %[2]s/raft/.`, d.dir, all[0].url, all[1].url)
+The page is at %[2]s/raft/. Sign in with any name, and the password %[4]s.`, d.dir, all[0].url, all[1].url, password)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
@@ -31,7 +32,7 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
-	config := service.Flags(flag.CommandLine, service.Config{Name: "shop"})
+	config := service.Flags(flag.CommandLine, service.Config{Name: "shop", Authorize: launch.AllowAll})
 	tenants := flag.Bool("tenants", false, "run a cluster")
 	flag.Parse()
 	if prices != "" {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
@@ -156,7 +157,7 @@ func serveBooking() {
 		})
 	}
 	set := flag.NewFlagSet("", flag.ExitOnError)
-	config := service.Flags(set, service.Config{Name: "booking"})
+	config := service.Flags(set, service.Config{Name: "booking", Authorize: launch.AllowAll})
 	_ = set.Parse(flag.Args()) // it exits
 	if err := service.Run(context.Background(), config, app, routes); err != nil {
 		log.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	jcluster "github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
@@ -41,7 +42,7 @@ func serveSleeper() {
 		})
 	}
 	set := flag.NewFlagSet("", flag.ExitOnError)
-	config := service.Flags(set, service.Config{Name: "sleeper"})
+	config := service.Flags(set, service.Config{Name: "sleeper", Authorize: launch.AllowAll})
 	_ = set.Parse(flag.Args()) // it exits
 	var err error
 	if *sleeperKind == "cluster" {

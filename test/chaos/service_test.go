@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
@@ -59,7 +60,7 @@ const (
 
 func serveService() {
 	set := flag.NewFlagSet("", flag.ExitOnError)
-	config := service.Flags(set, service.Config{Name: "chaos"})
+	config := service.Flags(set, service.Config{Name: "chaos", Authorize: launch.AllowAll})
 	_ = set.Parse(flag.Args()) // it exits
 	if err := service.Run(context.Background(), config, storeApp, storeRoutes); err != nil {
 		log.Fatal(err)

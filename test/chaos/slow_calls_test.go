@@ -65,7 +65,7 @@ func serveSluggish() {
 		calls[name] = func(ctx context.Context, n *node.Node) (int, error) { return query.Do(ctx, n, none{}) }
 	}
 	set := flag.NewFlagSet("", flag.ExitOnError)
-	config := service.Flags(set, service.Config{Name: "sluggish"})
+	config := service.Flags(set, service.Config{Name: "sluggish", Authorize: launch.AllowAll})
 	dir := set.String("log", "", "the directory of the log")
 	_ = set.Parse(flag.Args()) // it exits
 	segments, err := logmanager.OpenDir(*dir, logmanager.SegmentOptions{Cluster: "sluggish", Peer: config.Node.ID})

@@ -64,7 +64,7 @@ func follow(t *testing.T, ctx context.Context, text string) {
 func TestNoDeadEndsInACluster(t *testing.T) {
 	all := startTenants(t, launch.Build(t, aCluster.dir), 4)
 	// The password in the URL must not keep the page from changing that URL.
-	root := "http://me:secret@" + all[0].web + "/raft/"
+	root := all[0].page()
 	onCluster, onGroup := says("#title", "Raft cluster"), says("#title", "Raft group bob.")
 	// openBob searches for the group bob, and opens it.
 	openBob := func(t *testing.T) context.Context {

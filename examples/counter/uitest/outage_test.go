@@ -83,7 +83,7 @@ func proxy(t *testing.T, p *process) string {
 	if _, err := exec.LookPath("nginx"); err != nil {
 		t.Skip("needs nginx")
 	}
-	return startNginx(t, p.web) + "/raft/"
+	return pageAt(startNginx(t, p.web))
 }
 
 // TestAnActionDoesNotHideAnOutage confirms a change after the process has gone.

@@ -23,11 +23,16 @@ type process struct {
 }
 
 func (p *process) start(flags ...string) {
-	p.Process = launch.Start(p.t, p.id, exec.Command(p.commandLine[0], append(p.commandLine[1:], flags...)...))
+	cmd := exec.Command(p.commandLine[0], append(p.commandLine[1:], flags...)...)
+	cmd.Env = append(cmd.Environ(), "VISITS_PASSWORD=secret", "TENANTS_PASSWORD=secret")
+	p.Process = launch.Start(p.t, p.id, cmd)
 	send(p.t, http.MethodGet, p.page()+"healthz")
 }
 
-func (p *process) page() string { return "http://" + p.web + "/raft/" }
+func (p *process) page() string { return pageAt("http://" + p.web) }
+
+// pageAt returns the URL of a server's page, with the password.
+func pageAt(server string) string { return strings.Replace(server, "//", "//me:secret@", 1) + "/raft/" }
 
 // deployment is an example whose processes serve one kind of page.
 type deployment struct {

@@ -83,6 +83,7 @@ func (s *site) launch(program string, args ...string) {
 	if program == "single" {
 		cmd = launch.Self([]string{programVariable + "=" + program}, args...)
 	}
+	cmd.Env = append(cmd.Environ(), "KEYS_PASSWORD=secret", "STORE_PASSWORD=secret")
 	s.Process = launch.Start(s.t, program, cmd)
 }
 
@@ -114,7 +115,7 @@ func (s *site) createGroups(groups int) *site {
 
 func (s *site) tryRaftctl(args ...string) (string, error) {
 	cmd := exec.CommandContext(s.t.Context(), s.bin.raftctl, args...)
-	cmd.Env = append(os.Environ(), "RAFTCTL_ADDR=http://"+s.httpAddr+"/raft")
+	cmd.Env = append(os.Environ(), "RAFTCTL_ADDR=http://"+s.httpAddr+"/raft", "RAFTCTL_HEADER=Authorization: Bearer secret")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

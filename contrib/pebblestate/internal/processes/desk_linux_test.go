@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/contrib/pebblestate"
 	"github.com/jraft-go/jraft/examples/desk"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/service"
 	"github.com/jraft-go/jraft/typed"
@@ -29,7 +30,7 @@ var countTickets = typed.Query(desk.App, "totals", func(d *desk.Desk, _ struct{}
 
 func runDesk() error {
 	set := flag.NewFlagSet("desk", flag.ExitOnError)
-	config := service.Flags(set, service.Config{Name: "desk"})
+	config := service.Flags(set, service.Config{Name: "desk", Authorize: launch.AllowAll})
 	_ = set.Parse(os.Args[1:]) // exits after an error
 	config.Node.State = pebblestate.New()
 	return service.Run(context.Background(), config, desk.App, deskRoutes)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/contrib/pebblestate"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
@@ -67,7 +68,7 @@ var (
 
 func runNotes() error {
 	set := flag.NewFlagSet("notes", flag.ExitOnError)
-	config := service.Flags(set, service.Config{Name: "notes"})
+	config := service.Flags(set, service.Config{Name: "notes", Authorize: launch.AllowAll})
 	isCluster := set.Bool("many", false, "run a cluster, whose logs are short")
 	_ = set.Parse(os.Args[1:]) // exits after an error
 	config.Node.State = pebblestate.New()

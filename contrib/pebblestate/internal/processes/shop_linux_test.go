@@ -18,6 +18,7 @@ import (
 
 	"github.com/jraft-go/jraft/contrib/pebblestate"
 	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
@@ -146,7 +147,7 @@ func TestMain(m *testing.M) {
 
 func runShop() error {
 	set := flag.NewFlagSet("shop", flag.ExitOnError)
-	config := service.Flags(set, service.Config{Name: "shop"})
+	config := service.Flags(set, service.Config{Name: "shop", Authorize: launch.AllowAll})
 	engine := &trappedEngine{Engine: pebblestate.New(pebblestate.Cache(1 << 20))}
 	set.Int64Var(&engine.dieAt, "die-at", 0, "the `number` of the commit to the store during which the process is killed")
 	set.IntVar(&engine.checkpointBytes, "checkpoint", 64<<10, "the `size` of the changes that start a checkpoint")

@@ -27,6 +27,7 @@ func main() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "compat", Node: options})
 	peers := flag.String("peers", "", "the seeds, as id=address with commas")
 	flag.Parse()
+	config.Authorize = func(*http.Request) error { return nil } // the test sends no password
 	for peer := range strings.SplitSeq(*peers, ",") {
 		_, addr, _ := strings.Cut(peer, "=")
 		config.Autopilot.Seeds = append(config.Autopilot.Seeds, addr)
