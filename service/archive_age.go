@@ -2,9 +2,10 @@ package service
 
 import (
 	"errors"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/duration"
 )
 
 // setArchiveAge parses --typed-archive-age.
@@ -12,12 +13,7 @@ func (c *Config) setArchiveAge(text string) error {
 	if text == "" {
 		return nil
 	}
-	age, err := time.ParseDuration(text)
-	if digits, ok := strings.CutSuffix(text, "d"); ok {
-		var days uint64
-		days, err = strconv.ParseUint(digits, 10, 16)
-		age = time.Duration(days) * 24 * time.Hour
-	}
+	age, err := duration.Parse(text)
 	switch {
 	case strings.EqualFold(text, "off"), err == nil && age == 0:
 		c.Node.ArchiveAge = -1

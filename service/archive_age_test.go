@@ -13,7 +13,7 @@ func TestArchiveAgeFlag(t *testing.T) {
 	// The age 0 stands for an error.
 	for text, want := range map[string]time.Duration{
 		"30d": 720 * time.Hour, "90m": 90 * time.Minute, "off": -1, "0": -1,
-		"30": 0, "1m": 0, "-1h": 0, "d": 0, "1.5d": 0, "999999d": 0,
+		"30": 0, "1m": 0, "-1h": 0, "d": 0, "1.5d": 36 * time.Hour, "999999d": 0,
 	} {
 		set := flag.NewFlagSet("", flag.ContinueOnError)
 		set.SetOutput(io.Discard)

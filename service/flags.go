@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/duration"
 )
 
 // Flags adds the flags of a service to a set, and returns the Config that parsing the set fills.
@@ -76,7 +77,7 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 	own.VisitAll(func(f *flag.Flag) {
 		name, path := c.variable(f.Name), f.Name == "dir" || f.Name == "tls"
 		set.Var(setting{f.Value, c.commandLine, path}, f.Name, f.Usage+" [$"+name+"]")
-		if f.DefValue == "false" || f.DefValue == "0s" {
+		if f.DefValue == "false" || f.DefValue == "0" {
 			set.Lookup(f.Name).DefValue = "" // omit the default from the help text
 		}
 		if value := os.Getenv(name); clean(value) != "" {
@@ -132,10 +133,10 @@ func (c *Config) defineProcess(f *flag.FlagSet) {
 	f.BoolVar(&n.RememberCommit, "remember-commit", n.RememberCommit,
 		"save the commit index, so that stale reads see the state after a restart without a quorum")
 	f.Func("label", "`key=value` about this member, such as zone=a; may be repeated", c.setLabel)
-	f.DurationVar(&c.RequestTimeout, "request-timeout", cmp.Or(c.RequestTimeout, 10*time.Second),
+	f.Var(duration.Flag(&c.RequestTimeout, cmp.Or(c.RequestTimeout, 10*time.Second)), "request-timeout",
 		"`time` after which a client's request fails; 0 disables the timeout")
 	f.Func("request-body-limit", "`size` of the longest body of a client's request; 0 means no limit (default 32MiB)", c.setBodyLimit)
-	f.DurationVar(&c.Drain, "drain", c.Drain,
+	f.Var(duration.Flag(&c.Drain, c.Drain), "drain",
 		"`time` for which the readiness probe fails before a graceful shutdown")
 }
 
@@ -150,9 +151,9 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 		"vote and keep the log, but hold no state and serve no clients")
 	f.Func("witness-limit", "`size` of the log that a witness keeps for a voter that is down, before "+
 		"writes stop; 0 means no limit (default 4GiB)", c.setWitnessLimit)
-	f.DurationVar(&a.DeadAfter, "dead-after", cmp.Or(a.DeadAfter, 10*time.Minute),
+	f.Var(duration.Flag(&a.DeadAfter, cmp.Or(a.DeadAfter, 10*time.Minute)), "dead-after",
 		"`time` after which a silent member is replaced; 0 disables replacement")
-	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
+	f.Var(duration.Flag(&n.ElectionTimeout, cmp.Or(n.ElectionTimeout, time.Second)), "election-timeout",
 		"`time` after which followers start an election if the leader is silent")
 	f.BoolVar(&n.FollowerCommit, "follower-commit", n.FollowerCommit,
 		"among three voters, a write on a follower takes one round trip, but reads may wait for a disk")
@@ -160,10 +161,10 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 		"keep the leadership even if this machine is much slower than another voter's")
 	f.BoolVar(&n.AllowOverload, "allow-overload", n.AllowOverload,
 		"turn off the throttle that holds back slow commands; an overload may then outlast its callers")
-	f.DurationVar(&n.HangTimeout, "typed-hang-timeout", n.HangTimeout,
+	f.Var(duration.Flag(&n.HangTimeout, n.HangTimeout), "typed-hang-timeout",
 		"`time` after which an atomic command that has not returned from its trial fails the liveness probe "+
 			"(default 1m; for an alarm, in a cluster, and while the caller waits, the probe fails only if this is set)")
-	f.DurationVar(&n.VerifyInterval, "verify", n.VerifyInterval,
+	f.Var(duration.Flag(&n.VerifyInterval, n.VerifyInterval), "verify",
 		"`time` between comparisons of the members' states; 0 disables them (default: about an hour after a "+
 			"change, if that holds up nothing; never for a plain state machine)")
 	verify := f.Lookup("verify")

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 )
 
@@ -71,8 +71,6 @@ func (s setting) Set(text string) (err error) {
 		return errors.New("need true or false")
 	case int:
 		return errors.New("need a whole number")
-	case time.Duration:
-		return errors.New("need a number with the unit ms, s, m or h, such as 10s or 24h")
 	}
 	return err
 }
@@ -138,23 +136,27 @@ func readPath(text string) (string, error) {
 	return text, nil
 }
 
-var sizeText = regexp.MustCompile(`(?i)^(\d{1,12}) *(?:([KMG])(i?)B?|B)?$`)
+var sizeText = regexp.MustCompile(`(?i)^(\d{1,12}(?:\.\d+)?) *(?:([KMGT])(i?)B?|B)?$`)
 
-// parseSize reads a number of bytes, such as 1000, 64MiB or 1GB.
+// parseSize reads a number of bytes, such as 1000, 64MiB or 1.5GB.
 func parseSize(text string) (int64, error) {
 	m := sizeText.FindStringSubmatch(text)
-	if m == nil {
-		return 0, errors.New("need a whole number of bytes, or a size such as 100MiB or 2GB")
+	// A fraction of a byte is a mistake, such as 1.000 for a thousand.
+	if m == nil || (m[2] == "" && strings.Contains(m[1], ".")) {
+		return 0, errors.New("need a whole number of bytes, or a size such as 100MiB or 1.5GB")
 	}
-	size, _ := strconv.ParseInt(m[1], 10, 64)
-	step := int64(1000)
+	size, _ := strconv.ParseFloat(m[1], 64)
+	step := 1000.0
 	if m[3] != "" {
 		step = 1024
 	}
-	for range map[string]int{"K": 1, "M": 2, "G": 3}[strings.ToUpper(m[2])] {
-		size = min(size, 1<<50) * step
+	for range map[string]int{"K": 1, "M": 2, "G": 3, "T": 4}[strings.ToUpper(m[2])] {
+		size *= step
 	}
-	return size, nil
+	if size > 0 {
+		size = min(max(size, 1), 1<<60) // 0 would mean no limit
+	}
+	return int64(math.Round(size)), nil
 }
 
 // commandLine detects flags that would be silently ignored, because package flag stops parsing at the first non-flag

@@ -60,9 +60,17 @@ func TestLabelInputForms(t *testing.T) {
 func TestSizes(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": -1, "1000": 1000, "5B": 5, "64k": 64_000, "64Mi": 64 << 20, "2GB": 2e9, "1 gib": 1 << 30,
+		"1.5GiB": 3 << 29, "1.1GB": 11e8, "0.5Mi": 1 << 19, "2TiB": 2 << 40, "0.0001k": 1, "999999999999T": 1 << 60,
 	} {
 		require.Equal(t, want, parse(t, "--request-body-limit", text).RequestBodyLimit, text)
 	}
+}
+
+func TestDurationsInDays(t *testing.T) {
+	t.Setenv("JOB_QUEUE_VERIFY", "7d")
+	c := parse(t, "--dead-after", "1d")
+	require.Equal(t, 24*time.Hour, c.Autopilot.DeadAfter)
+	require.Equal(t, 7*24*time.Hour, c.Node.VerifyInterval)
 }
 
 func TestInvalidSettingsAreNamedInTheError(t *testing.T) {
@@ -77,11 +85,12 @@ func TestInvalidSettingsAreNamedInTheError(t *testing.T) {
 		"--dir=~/x":                                `no shell has expanded "~"`,
 		"--tls=${CERTS}/x":                         "no shell has expanded",
 		`--dir="x`:                                 "stray",
-		"--dead-after=1d":                          "with the unit",
+		"--dead-after=1w":                          "with the unit",
 		"--drain=10":                               "with the unit",
 		"--plain-http=maybe":                       "need true or false",
 		"--voters=three":                           "need a whole number",
-		"--request-body-limit=1.5G":                "such as 100MiB",
+		"--request-body-limit=1,5G":                "such as 100MiB",
+		"--witness-limit=1.000":                    "such as 100MiB",
 		"--http=localhost;:1":                      "--http is",
 		"--listen=7000":                            "--listen is",
 		"--addr=http://localhost:1":                "--addr has",

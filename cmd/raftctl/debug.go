@@ -19,6 +19,7 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/duration"
 )
 
 const (
@@ -53,7 +54,7 @@ standard output. The command goes on if a member does not answer, and lists what
 			return nil
 		},
 		RunE: cli.Action(func(ctx context.Context, args []string) error { return t.debug(ctx, args[0], cpu) })}
-	c.Flags().DurationVar(&cpu, "cpu", 10*time.Second, "the duration of the CPU profiles; 0 takes none")
+	c.Flags().Var(duration.Flag(&cpu, 10*time.Second), "cpu", "the duration of the CPU profiles; 0 takes none")
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/internal/duration"
 )
 
 func (t *tool) membersCommand() *cobra.Command {
@@ -57,7 +58,7 @@ how it is: the leader alone knows only how far the others are.`,
 			}
 			return t.watch(ctx, interval)
 		})}
-	c.Flags().DurationVar(&interval, "interval", time.Second, "the time between refreshes")
+	c.Flags().Var(duration.Flag(&interval, time.Second), "interval", "the time between refreshes")
 	return c
 }
 

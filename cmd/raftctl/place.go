@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/duration"
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -136,7 +137,7 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 	var yes bool
 	var parallel int
 	var patience time.Duration
-	c.Flags().DurationVar(&patience, "patience", 30*time.Second,
+	c.Flags().Var(duration.Flag(&patience, 30*time.Second), "patience",
 		"how long a step may go without progress, as while a snapshot is saved or restored")
 	c.Flags().IntVar(&parallel, "parallel", 4, "how many groups are changed at a time")
 	// Define the unsupported flag --group, only to reject it with a helpful error.

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/internal/duration"
 )
 
 const (
@@ -218,7 +219,7 @@ func (c *Client) Limited(cmd *cobra.Command) *cobra.Command {
 
 // LimitedTo is like [Client.Limited] with another default, which the help shows as the given text.
 func (c *Client) LimitedTo(cmd *cobra.Command, byDefault time.Duration, shown string) *cobra.Command {
-	cmd.Flags().DurationVar(&c.timeout, "timeout", 0, "give up after this time (default "+shown+")")
+	cmd.Flags().Var(duration.Flag(&c.timeout, 0), "timeout", "give up after this time (default "+shown+")")
 	do := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if c.timeout < 0 {
