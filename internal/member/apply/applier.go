@@ -77,6 +77,9 @@ type Applier struct {
 	// Compare, if set, is called at each log index where the members compare hashes of their state. The function pin
 	// captures the state for hashing. It is nil if this member can't provide a hash.
 	Compare func(at raft.Index, pin PinDigest)
+	// Loses, if set, is called when the result of a command with a session or a key can't be stored for a retry. All appliers
+	// of a process together call it once for each type.
+	Loses func(Loss)
 	// NoRoom, if set, lets a [Runner] wait for room for the state machine's data, or for a backup. It is called with the
 	// error several times a second, and with nil when the wait has ended.
 	NoRoom func(cause error)
@@ -388,6 +391,7 @@ func (a *Applier) advance(e *raft.Entry, value any, w Waiter) {
 	a.bytes += int64(e.FrameBytes())
 	a.done++
 	a.history.add(e.ID(), value)
+	learnType(value)
 	a.sessions.keys.expire(e.Time)
 	if a.Progress != nil {
 		a.Progress(e.Index)

@@ -1,9 +1,13 @@
 package apply
 
 import (
+	"encoding"
+	"encoding/gob"
 	"hash/maphash"
 	"math"
 	"reflect"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -20,9 +24,13 @@ type fingerprint struct {
 	// be in concurrent use.
 	guarded bool
 	huge    bool // the value exceeds the limits, so sum is meaningless
-	// varied is true if gob might preserve some values of this type but not others. It is false only for booleans,
-	// integers and strings in exported fields of types without methods.
-	varied bool
+	// lossy is true if gob would certainly drop a part of the value.
+	lossy bool
+	// doubtful is true if only decoding can tell whether gob reproduces the value. If it is false, gob does, provided that it
+	// can encode the value, and has reproduced any other value of the type.
+	doubtful bool
+	// dynamic is true if the value contains an interface that is not nil.
+	dynamic bool
 }
 
 const (
@@ -50,8 +58,12 @@ func fingerprintOf(value any) fingerprint {
 type walker struct {
 	fingerprint
 	values int
-	// path detects cycles. It maps each pointer, map or slice between the root and the current value to its depth.
-	path map[reference]int
+	// near and far detect cycles. They hold the pointers, maps and slices between the root and the current value: near the
+	// first ones, which saves most results an allocation, and far the rest, with their positions.
+	near [8]reference
+	far  map[reference]int
+	// references is the number of references in near and far.
+	references int
 }
 
 // reference identifies a pointer, map or slice.
@@ -80,7 +92,20 @@ func (w *walker) walk(v reflect.Value, depth int) uint64 {
 	if w.huge {
 		return 0
 	}
-	w.varied = w.varied || reflect.PointerTo(v.Type()).NumMethod() > 0
+	// Only a struct or a named type can have methods.
+	if v.Kind() != reflect.Struct && v.Type().PkgPath() == "" {
+		return w.content(v, nil, depth)
+	}
+	l, lossy := layoutOf(v.Type()), w.lossy
+	sum := w.content(v, l, depth)
+	if l.encodesItself {
+		w.doubtful, w.lossy = true, lossy
+	}
+	return sum
+}
+
+// content returns the hash of v. l is the layout of its type, and may be nil unless v is a struct.
+func (w *walker) content(v reflect.Value, l *layout, depth int) uint64 {
 	switch {
 	case v.Kind() == reflect.Bool:
 		return hashOf(v.Bool())
@@ -92,22 +117,43 @@ func (w *walker) walk(v reflect.Value, depth int) uint64 {
 		w.bytes += v.Len()
 		return hashOf(v.String())
 	case v.Kind() == reflect.Struct:
-		return w.fields(v, depth+1)
+		return w.fields(v, l, depth+1)
 	case v.Kind() == reflect.Array:
 		return w.elements(v, depth+1)
 	}
-	w.varied = true
 	switch v.Kind() {
 	case reflect.Float32, reflect.Float64:
-		return math.Float64bits(v.Float())
+		f := v.Float()
+		w.doubtful = w.doubtful || math.IsNaN(f) || (f == 0 && math.Signbit(f))
+		return math.Float64bits(f)
 	case reflect.Complex64, reflect.Complex128:
+		w.doubtful = true
 		return mix(math.Float64bits(real(v.Complex())), math.Float64bits(imag(v.Complex())))
 	case reflect.Interface:
+		if !v.IsNil() {
+			w.doubtful, w.dynamic = true, true
+		}
 		return w.typed(v.Elem(), depth+1)
 	case reflect.Pointer, reflect.Map, reflect.Slice:
+		w.doubtful = w.doubtful || isDoubtfulReference(v)
 		return w.follow(v, depth+1)
 	}
+	w.doubtful = true
 	return uint64(v.Pointer()) // a channel, a function or an unsafe pointer
+}
+
+// isDoubtfulReference reports whether gob might confuse a pointer, map or slice with nil, or nil with an empty one.
+func isDoubtfulReference(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Pointer:
+		if v.IsNil() {
+			return layoutOf(v.Type().Elem()).encodesItself
+		}
+		return v.Elem().Kind() != reflect.Struct
+	case reflect.Slice:
+		return !v.IsNil() && v.Len() == 0
+	}
+	return true
 }
 
 // follow returns the hash of the data that a pointer, map or slice refers to.
@@ -120,15 +166,11 @@ func (w *walker) follow(v reflect.Value, depth int) (sum uint64) {
 	if v.Kind() != reflect.Pointer {
 		ref.length = v.Len()
 	}
-	if at, seen := w.path[ref]; seen {
+	if at := w.enter(ref); at >= 0 {
 		w.cyclic = true
 		return hashOf(at)
 	}
-	if w.path == nil {
-		w.path = map[reference]int{}
-	}
-	w.path[ref] = depth
-	defer delete(w.path, ref)
+	defer w.leave(ref)
 	w.bytes += ref.length * int(ref.typ.Elem().Size())
 	switch {
 	case v.Kind() == reflect.Pointer:
@@ -145,6 +187,33 @@ func (w *walker) follow(v reflect.Value, depth int) (sum uint64) {
 	return mix(uint64(ref.length), sum)
 }
 
+// enter adds ref to the path from the root, and returns -1. If the path has ref already, it returns that position instead.
+func (w *walker) enter(ref reference) int {
+	if at := slices.Index(w.near[:min(w.references, len(w.near))], ref); at >= 0 {
+		return at
+	}
+	if w.references < len(w.near) {
+		w.near[w.references] = ref
+	} else {
+		if at, seen := w.far[ref]; seen {
+			return at
+		}
+		if w.far == nil {
+			w.far = map[reference]int{}
+		}
+		w.far[ref] = w.references
+	}
+	w.references++
+	return -1
+}
+
+func (w *walker) leave(ref reference) {
+	w.references--
+	if w.references >= len(w.near) {
+		delete(w.far, ref)
+	}
+}
+
 func (w *walker) elements(v reflect.Value, depth int) (sum uint64) {
 	for i := 0; i < v.Len() && !w.huge; i++ {
 		sum = mix(sum, w.walk(v.Index(i), depth))
@@ -152,24 +221,61 @@ func (w *walker) elements(v reflect.Value, depth int) (sum uint64) {
 	return sum
 }
 
-func (w *walker) fields(v reflect.Value, depth int) (sum uint64) {
-	t := v.Type()
-	if hasLock(t) {
+func (w *walker) fields(v reflect.Value, l *layout, depth int) (sum uint64) {
+	if l.guarded {
 		w.guarded = true
 		return 0
 	}
-	for i := range t.NumField() {
-		if !t.Field(i).IsExported() {
-			w.varied = true
-			if isProtobuf(t) {
-				// Skip the unexported fields of a protobuf message. They include caches that change when the message is
-				// marshaled.
-				continue
-			}
-		}
+	for _, i := range l.exported {
 		sum = mix(sum, w.walk(v.Field(i), depth))
 	}
+	for _, i := range l.unexported {
+		sum = mix(sum, w.walk(v.Field(i), depth))
+		// IsZero must not read a field that has a lock.
+		w.lossy = w.lossy || (!w.guarded && !w.huge && !v.Field(i).IsZero())
+		w.doubtful = true
+	}
 	return sum
+}
+
+// layout is what a walker needs to know of a type. It is cached, because reflection is slow to list fields and methods.
+type layout struct {
+	// encodesItself is true if gob may leave the encoding to a method of the type.
+	encodesItself bool
+	// guarded is true for a struct with a lock; see hasLock.
+	guarded bool
+	// exported and unexported are the indexes of a struct's fields to hash.
+	exported, unexported []int
+}
+
+// layouts maps a [reflect.Type] to its *layout.
+var layouts sync.Map
+
+// encodingMethods are the interfaces with which a type can encode or decode itself for gob.
+var encodingMethods = []reflect.Type{reflect.TypeFor[gob.GobEncoder](), reflect.TypeFor[gob.GobDecoder](),
+	reflect.TypeFor[encoding.BinaryMarshaler](), reflect.TypeFor[encoding.BinaryUnmarshaler](),
+	reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler]()}
+
+func layoutOf(t reflect.Type) *layout {
+	if l, known := layouts.Load(t); known {
+		return l.(*layout)
+	}
+	l := &layout{encodesItself: slices.ContainsFunc(encodingMethods, reflect.PointerTo(t).Implements)}
+	if t.Kind() == reflect.Struct {
+		l.guarded = hasLock(t)
+		for i := range t.NumField() {
+			switch f := t.Field(i); {
+			case f.IsExported():
+				l.exported = append(l.exported, i)
+			// These fields of a protobuf message are caches, which change when the message is marshaled.
+			case (f.Name == "state" || f.Name == "sizeCache") && isProtobuf(t):
+			default:
+				l.unexported = append(l.unexported, i)
+			}
+		}
+	}
+	layouts.Store(t, l)
+	return l
 }
 
 // isProtobuf reports whether a struct is a generated message, and does not merely embed one.

@@ -13,7 +13,6 @@ import (
 func (k *keys) expire(now time.Time) {
 	if k.used && len(k.admitted) == 0 {
 		k.table.Advance(&keytable.Call{}, now.UnixMilli())
-		k.ahead = nil
 	}
 }
 

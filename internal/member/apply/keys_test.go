@@ -124,7 +124,7 @@ func TestTheResultsOfKeysInMemoryAreBounded(t *testing.T) {
 	require.Same(t, no, l.apply(keyed("1", "a"))[0].value)
 	oldest := l.apply(keyed("0", "a"))[0].value
 	require.NotSame(t, no, oldest)
-	require.Equal(t, no, oldest)
+	require.ErrorIs(t, oldest.(error), no)
 }
 
 // These formats never change.

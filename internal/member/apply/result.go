@@ -3,22 +3,15 @@ package apply
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/gob"
-	"errors"
 	"fmt"
 	"reflect"
-	"strconv"
-	"strings"
-	"sync"
-
-	"github.com/jraft-go/jraft/internal/callerr"
 )
 
 // result is a command's result, cached to answer retries. It is encoded at once, because the caller may modify the
 // value, and because snapshots include results.
 //
 // A value that can't be encoded losslessly is cached as it is. It is lost if it is modified or the member restarts. An
-// error is cached in both forms, so that errors.Is works.
+// error is cached in both forms, so that a prompt retry gets the very same error.
 type result struct {
 	encoded []byte // nil if the value has no encoding
 	// live holds the command's result as a Go value, if it is an error or can't be encoded losslessly. If this field
@@ -50,24 +43,52 @@ const (
 	resultString = 6
 	resultBytes  = 7
 	resultGob    = 8 // an interface value in the encoding of encoding/gob
-	resultError  = 9 // the text of an error, and perhaps its status; see statusMark
+	resultError  = 9 // the text of an error, and perhaps more; see encodeError
 
 	resultNilBytes = 10
+	resultOfType   = 11 // the id of a type, and a value of that type in the encoding of encoding/gob
 )
 
-// resultOf converts a value into a stored result. It encodes the common types directly, because gob takes microseconds.
-func resultOf(value any) result {
-	number := func(kind byte, n uint64) result {
-		return result{encoded: binary.LittleEndian.AppendUint64([]byte{kind}, n)}
+// resultOf converts a value into a stored result.
+func resultOf(value any) (result, Loss) {
+	if b := encodeBasic(value); b != nil {
+		return result{encoded: b}, Loss{}
+	}
+	t, was := resultTypeOf(reflect.TypeOf(value)), fingerprintOf(value)
+	if was.huge {
+		return result{}, lossOfValue(t, was)
+	}
+	r := result{encoded: t.encode(value, was)}
+	refusal, isError := value.(error)
+	if isError || r.encoded == nil {
+		r.live = &live{value, was}
+	}
+	// An error of an unregistered type must stay a refusal in a process that does not know the type.
+	if isError && !was.cyclic && (r.encoded == nil || r.encoded[0] != resultGob) {
+		if e := encodeError(refusal, r.encoded); e.encoded != nil {
+			r.encoded = e.encoded
+			return r, e.loss
+		}
+	}
+	if r.encoded == nil {
+		return r, lossOfValue(t, was)
+	}
+	return r, Loss{}
+}
+
+// encodeBasic encodes the common types without gob, which is slower. It returns nil for any other type.
+func encodeBasic(value any) []byte {
+	number := func(kind byte, n uint64) []byte {
+		return binary.LittleEndian.AppendUint64(append(make([]byte, 0, 9), kind), n)
 	}
 	switch v := value.(type) {
 	case nil:
-		return result{encoded: []byte{resultNil}}
+		return []byte{resultNil}
 	case bool:
 		if v {
-			return result{encoded: []byte{resultTrue}}
+			return []byte{resultTrue}
 		}
-		return result{encoded: []byte{resultFalse}}
+		return []byte{resultFalse}
 	case int:
 		return number(resultInt, uint64(v))
 	case int64:
@@ -75,93 +96,14 @@ func resultOf(value any) result {
 	case uint64:
 		return number(resultUint64, v)
 	case string:
-		return result{encoded: append([]byte{resultString}, v...)}
+		return append([]byte{resultString}, v...)
 	case []byte:
 		if v == nil {
-			return result{encoded: []byte{resultNilBytes}}
+			return []byte{resultNilBytes}
 		}
-		return result{encoded: append([]byte{resultBytes}, v...)}
+		return append([]byte{resultBytes}, v...)
 	}
-	return otherResult(value)
-}
-
-// otherResult is the slow path of resultOf. It encodes the value with gob if that is lossless, and otherwise keeps the
-// value in memory. A value that is too large is dropped.
-func otherResult(value any) (r result) {
-	was := fingerprintOf(value)
-	if was.huge {
-		return r
-	}
-	if !was.cyclic && !was.guarded {
-		r.encoded = encodeFaithfully(value, was)
-	}
-	refusal, isError := value.(error)
-	if isError || r.encoded == nil {
-		r.live = &live{value, was}
-	}
-	if isError && r.encoded == nil && !was.cyclic {
-		r.encoded = encodeError(refusal)
-	}
-	return r
-}
-
-// faithfulTypes is the set of types ([reflect.Type]) that gob is known to encode losslessly. Values of other types are
-// decoded after encoding, to verify that nothing was lost. The set avoids that slow step.
-var faithfulTypes sync.Map
-
-// encodeFaithfully returns the gob encoding of value, or nil if decoding would not reproduce the value exactly. For
-// example, gob drops unexported fields, flattens pointers, and decodes empty slices and pointers to zero as nil. The
-// second argument is the value's fingerprint.
-func encodeFaithfully(value any, was fingerprint) []byte {
-	b, err := encodeGob(value)
-	if err != nil {
-		return nil
-	}
-	if _, known := faithfulTypes.Load(reflect.TypeOf(value)); known {
-		return b
-	}
-	if decoded, err := decodeGob(b[1:]); err != nil || fingerprintOf(decoded) != was {
-		return nil
-	}
-	if !was.varied {
-		faithfulTypes.Store(reflect.TypeOf(value), nil)
-	}
-	return b
-}
-
-// encodeError encodes the text and the HTTP status of err. It returns nil if err.Error panics, or if err is the zero value of a
-// non-struct type, such as a nil *MyError. Such a value means success, and must not be decoded as a failure.
-func encodeError(err error) (b []byte) {
-	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
-		return nil
-	}
-	defer func() { _ = recover() }()
-	b = append([]byte{resultError}, err.Error()...)
-	if own, ok := errors.AsType[*callerr.StatusError](err); ok {
-		return fmt.Append(b, statusMark, callerr.StatusOf(own))
-	}
-	if bytes.Contains(b, []byte(statusMark)) {
-		// The text may quote a client, who must not be able to choose the status.
-		return fmt.Append(b, statusMark, 0)
-	}
-	return b
-}
-
-// statusMark separates the text of an error from its HTTP status, which is 0 if it has none. Such an error has no type tag of its
-// own, because earlier releases would then report the refused command as applied, with a lost result. They show the mark as a
-// part of the text, so it must be printable.
-const statusMark = "; service.Error status "
-
-func decodeError(text string) error {
-	if end := strings.LastIndex(text, statusMark); end >= 0 {
-		switch status, err := strconv.Atoi(text[end+len(statusMark):]); {
-		case err == nil && status == 0:
-			return errors.New(text[:end])
-		case status >= 400 && status <= 599:
-			return callerr.NewStatusError(status, text[:end])
-		}
-	}
-	return errors.New(text)
+	return nil
 }
 
 // bytes estimates the result's memory use, which counts towards the limit maxResultBytes.
@@ -203,35 +145,12 @@ func (r *result) value() (any, error) {
 		return []byte(nil), nil
 	case kind == resultError:
 		return decodeError(string(b)), nil
-	case kind == resultGob:
-		value, err := decodeGob(b)
+	case kind == resultGob || kind == resultOfType:
+		value, err := decodeValue(kind, b)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrNoResult, err)
 		}
 		return value, nil
 	}
 	return nil, fmt.Errorf("%w: can't decode a stored result of kind %d with %d bytes", ErrNoResult, kind, len(b))
-}
-
-// encodeGob returns the tag byte resultGob followed by the gob encoding of value. It fails if the user has not
-// registered the value's type with gob.
-func encodeGob(value any) (b []byte, err error) {
-	defer func() { err = panicked(recover(), err) }()
-	buf := bytes.NewBuffer([]byte{resultGob})
-	err = gob.NewEncoder(buf).Encode(&value)
-	return buf.Bytes(), err
-}
-
-func decodeGob(b []byte) (value any, err error) {
-	defer func() { err = panicked(recover(), err) }()
-	err = gob.NewDecoder(bytes.NewReader(b)).Decode(&value)
-	return value, err
-}
-
-// panicked converts a panic in a type's own encoding methods into an error. If r is nil, it returns err.
-func panicked(r any, err error) error {
-	if r != nil {
-		return fmt.Errorf("panic: %v", r)
-	}
-	return err
 }

@@ -33,7 +33,13 @@ type (
 	}
 	balance struct{ Cents, hidden int }
 	count   struct{ N int }
-	folder  struct {
+	// claim is not registered with gob.
+	claim struct {
+		ID     int
+		Until  time.Time
+		Detail any
+	}
+	folder struct {
 		Parent   *folder
 		Children []*folder
 	}
@@ -45,7 +51,7 @@ type (
 		mu  sync.Mutex
 		all map[int]int
 	}
-	generated struct{ N, sizeCache int }
+	generated struct{ N, sizeCache, hidden int }
 )
 
 func (e *limitError) Error() string            { return fmt.Sprint("more than ", e.Limit) }
@@ -85,13 +91,18 @@ func repeated(t *testing.T, value any, meanwhile func()) (soon, afterRestart any
 
 func TestFaithfulResultsSurviveARestart(t *testing.T) {
 	for _, value := range []any{[]byte(nil), count{}, count{1}, balance{Cents: 1}, &limitError{5},
-		errors.New("no"), &folder{Children: []*folder{{}}}, reply{At: time.Unix(5, 6)},
+		&folder{Children: []*folder{{}}}, reply{At: time.Unix(5, 6)},
 		reply{Previous: new(int64(1)), Value: []byte{1}, Tags: map[string]int{"a": 1, "b": 2, "c": 0},
 			At: time.Unix(5, 6).UTC(), Amount: big.NewInt(7), Addr: netip.IPv6Loopback(), Detail: "x"},
+		new("text"), &count{1}, folder{}, syscall.Errno(0), syscall.ENOENT, listError(nil), &generated{N: 1},
+		claim{ID: 1}, &claim{ID: 1, Until: time.Unix(5, 6)}, []claim{{ID: 1}}, []claim(nil), map[string]claim{"a": {}}, struct{}{},
+		claim{Detail: count{1}}, claim{Detail: count{2}}, reply{Detail: count{3}}, reply{Detail: count{4}},
 	} {
-		soon, later := repeated(t, value, func() {})
-		require.Equal(t, value, soon)
-		require.Equal(t, value, later)
+		for range 2 { // a stream treats its first value differently
+			soon, later := repeated(t, value, func() {})
+			require.Equal(t, value, soon)
+			require.Equal(t, value, later)
+		}
 	}
 	_, later := repeated(t, math.NaN(), func() {})
 	require.True(t, math.IsNaN(later.(float64)))
@@ -99,17 +110,21 @@ func TestFaithfulResultsSurviveARestart(t *testing.T) {
 
 func TestOtherResultsAreEqualOrLost(t *testing.T) {
 	root, loop, list, table := &folder{}, &chainError{}, []any{nil}, map[string]any{}
+	far := &folder{}
+	far.Parent = far
+	for range 20 {
+		far = &folder{Parent: far}
+	}
 	root.Children, loop.cause, list[0], table["self"] = []*folder{{Parent: root}}, loop, list, table
 	resultOf(balance{Cents: 1}) // a faithful value says nothing about the next one of its type
 	for name, value := range map[string]any{
-		"nil error pointer": (*limitError)(nil), "nil error list": listError(nil),
-		"error code 0": syscall.Errno(0), "Error panics": &chainError{}, "Error never ends": loop,
-		"parent pointer": root, "cyclic slice": list, "cyclic map": table,
+		"nil error pointer": (*limitError)(nil), "opaque message": &generated{N: 1, hidden: 2},
+		"Error panics": &chainError{}, "Error never ends": loop,
+		"parent pointer": root, "distant cycle": far, "cyclic slice": list, "cyclic map": table,
 		"unexported error": reply{err: errors.New("no money")}, "unexported number": balance{1, 2},
 		"pointer to zero": reply{Previous: new(int64)}, "empty field": reply{Value: []byte{}},
 		"negative zero": reply{Ratio: math.Copysign(0, -1)}, "empty slice": []string{},
-		"pointer to string": new("text"), "registered as a value": &count{1},
-		"registered as a pointer": folder{}, "nested pointer": reply{Detail: new(1)},
+		"unregistered in an interface": claim{Detail: claim{}}, "nested pointer": reply{Detail: new(1)},
 		"nil pointer": (*folder)(nil), "nil element": &folder{Children: []*folder{nil}},
 		"GobEncode panics": unencodable{}, "channel": make(chan int), "type": reflect.TypeFor[int](),
 	} {
@@ -117,6 +132,9 @@ func TestOtherResultsAreEqualOrLost(t *testing.T) {
 			soon, later := repeated(t, value, func() {})
 			require.True(t, reflect.DeepEqual(value, soon))
 			require.True(t, later == any(ErrNoResult))
+			_, loss := Stored(value)
+			require.Equal(t, reflect.TypeOf(value), loss.Type)
+			require.False(t, loss.OnlyType)
 		})
 	}
 }
@@ -145,7 +163,7 @@ func TestChangedResultIsNotRepeated(t *testing.T) {
 	soon, _ = repeated(t, encoded, func() { encoded.Limit++ })
 	require.Equal(t, &limitError{1}, soon)
 
-	sent := &generated{N: 1}
+	sent := &generated{N: 1, hidden: 2}
 	soon, _ = repeated(t, sent, func() { sent.sizeCache = 2 })
 	require.Same(t, sent, soon)
 }

@@ -51,7 +51,7 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	if !a.acceptResult(e.Index, value) {
 		return nil, false
 	}
-	a.sessions.applied(&c, e.ID(), resultOf(value))
+	a.sessions.applied(&c, e.ID(), a.keepResult(value))
 	return value, true
 }
 
@@ -140,7 +140,7 @@ func (a *Applier) finishSeries(entries []raft.Entry, waiters []Waiter) {
 		value := a.batch.Result(next)
 		next++
 		if entries[i].Kind == raft.EntrySession {
-			a.sessions.applied(&p.session, entries[i].ID(), resultOf(value))
+			a.sessions.applied(&p.session, entries[i].ID(), a.keepResult(value))
 		}
 		a.advance(&entries[i], value, waiters[i])
 	}

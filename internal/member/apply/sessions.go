@@ -30,9 +30,10 @@ const (
 	// SessionWindow limits the outstanding commands of a client session: their sequence numbers must fit into a sliding
 	// window of this size.
 	SessionWindow = 1024
-	// maxResultBytes limits the total size of the stored results. Beyond it, the results of the least recently used
-	// sessions are dropped, but the sessions stay.
+	// maxResultBytes limits the total size of the stored results. Beyond it, results are dropped, but the sessions stay.
 	maxResultBytes = 16 << 20
+	// keptResultBytes is the size to which the results are then reduced, so that this is rarely needed.
+	keptResultBytes = maxResultBytes / 4 * 3
 )
 
 // ErrNoResult means that a command was applied, and only its result is missing.
@@ -197,12 +198,32 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	}
 }
 
-// forgetResults drops the stored results of the least recently used sessions. It goes down to half of maxResultBytes,
-// so that it rarely needs to run.
+// forgetResults reduces the stored results to keptResultBytes. A session whose results fit into an equal share of that room keeps
+// them, whatever the other sessions store. Of the other sessions, the least recently used lose their results first.
 func (t *sessions) forgetResults() {
-	for e := t.order.Front(); e != nil && t.bytes > maxResultBytes/2; e = e.Next() {
-		t.forgetResultsOf(e.Value.(*session))
+	// An error takes far more room as a Go value than in its stored form, which is enough for a retry.
+	for e := t.order.Front(); e != nil; e = e.Next() {
+		answers := e.Value.(*session).answers
+		for i := range answers {
+			if r := &answers[i].result; r.live != nil && r.encoded != nil {
+				t.bytes -= r.bytes() - len(r.encoded)
+				r.live = nil
+			}
+		}
 	}
+	share := keptResultBytes / len(t.byID)
+	for e := t.order.Front(); e != nil && t.bytes > keptResultBytes; e = e.Next() {
+		if s := e.Value.(*session); s.resultBytes() > share {
+			t.forgetResultsOf(s)
+		}
+	}
+}
+
+func (s *session) resultBytes() (total int) {
+	for i := range s.answers {
+		total += s.answers[i].result.bytes()
+	}
+	return total
 }
 
 func (t *sessions) forgetResultsOf(s *session) {

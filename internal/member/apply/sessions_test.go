@@ -234,7 +234,7 @@ type unregistered struct{ Total int64 }
 func TestResultsSurviveASnapshot(t *testing.T) {
 	gob.Register(registered{})
 	for _, value := range []any{nil, true, false, 7, int64(-7), uint64(1 << 63), "text", "", []byte{1},
-		[]byte{}, 2.5, uint8(3), []string{"a"}, registered{5}} {
+		[]byte{}, 2.5, uint8(3), []string{"a"}, registered{5}, unregistered{5}} {
 		l := newSessionLog(t, &tape{result: func(string) any { return value }})
 		first := l.apply(begin(1), call(1, 1, "a"))[1]
 		require.Equal(t, first, l.apply(call(1, 1, "a"))[0])
@@ -242,7 +242,7 @@ func TestResultsSurviveASnapshot(t *testing.T) {
 		l.reload()
 		require.Equal(t, first, l.apply(call(1, 1, "a"))[0], "%T", value)
 	}
-	for _, value := range []any{unregistered{5}, func() {}} {
+	for _, value := range []any{[]unregistered{}, func() {}} {
 		m := &tape{result: func(string) any { return value }}
 		l := newSessionLog(t, m)
 		l.apply(begin(1), call(1, 1, "a"))
@@ -255,7 +255,7 @@ func TestResultsSurviveASnapshot(t *testing.T) {
 	}
 }
 
-// An error is the same one until the member restarts. Then its text is left.
+// An error is the same one until the member restarts. Then errors.Is still matches it.
 func TestRetriedCommandGetsTheSameError(t *testing.T) {
 	no := errors.New("refused")
 	l := newSessionLog(t, &tape{result: func(string) any { return no }})
@@ -263,7 +263,9 @@ func TestRetriedCommandGetsTheSameError(t *testing.T) {
 	require.Same(t, no, l.apply(call(1, 1, "a"))[0].value)
 	for range 2 {
 		l.reload()
-		require.EqualError(t, l.apply(call(1, 1, "a"))[0].value.(error), "refused")
+		again := l.apply(call(1, 1, "a"))[0].value.(error)
+		require.EqualError(t, again, "refused")
+		require.ErrorIs(t, again, no)
 	}
 }
 
@@ -282,6 +284,26 @@ func TestResultsAreBounded(t *testing.T) {
 	}
 	require.Zero(t, l.a.sessions.bytes)
 	require.Zero(t, l.a.sessions.answers)
+}
+
+func TestOtherSessionsDontEvictASmallResult(t *testing.T) {
+	no := errors.New("refused")
+	for name, other := range map[string]any{"errors": no, "values without an encoding": balance{1, 2}, "large values": make([]byte, liveBytes)} {
+		t.Run(name, func(t *testing.T) {
+			results := map[string]any{"number": 7, "error": no, "other": other}
+			l := newSessionLog(t, &tape{result: func(command string) any { return results[command] }})
+			l.apply(begin(0), call(0, 1, "number"), begin(1), call(1, 1, "error"))
+			for s := 2; s < maxResultBytes/liveBytes+100; s++ {
+				l.apply(begin(s), call(s, 1, "other"))
+				require.LessOrEqual(t, l.a.sessions.bytes, maxResultBytes)
+			}
+			require.Equal(t, 7, l.apply(call(0, 1, "number"))[0].value)
+			require.ErrorIs(t, l.apply(call(1, 1, "error"))[0].value.(error), no)
+			if name == "errors" {
+				require.ErrorIs(t, l.apply(call(2, 1, "other"))[0].value.(error), no)
+			}
+		})
+	}
 }
 
 // TestRestoredBackupBringsItsSessions: a command that a restore undoes may be applied again, and

@@ -1,0 +1,189 @@
+package apply
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/callerr"
+)
+
+// This file stores an error as its text, so that a refusal stays a refusal in every process. Two suffixes may follow the text.
+// They have no type tags of their own, because earlier releases would then report the refused command as applied, with a lost
+// result. A release that does not know a suffix shows it as a part of the text, so it must be printable.
+const (
+	// treeMark precedes a word for each error in the tree that [errors.Is] walks. A word has the error's id, followed by the
+	// error itself if gob reproduces it, in base64. The suffix is omitted if the text and the status give the whole error.
+	treeMark = "; error tree"
+	// statusMark precedes the HTTP status of the error, which is 0 if it has none.
+	statusMark = "; service.Error status "
+)
+
+const errorIDBytes = 8
+
+var (
+	wordEncoding = base64.RawURLEncoding
+
+	textErrorType   = reflect.TypeOf(errors.New(""))
+	statusErrorType = reflect.TypeFor[*callerr.StatusError]()
+	// genericErrors are the types of errors that have nothing but their text, their status, and the errors that they wrap.
+	genericErrors = []reflect.Type{textErrorType, statusErrorType, reflect.TypeOf(errors.Join(ErrNoResult)),
+		reflect.TypeOf(fmt.Errorf("%w", ErrNoResult)), reflect.TypeOf(fmt.Errorf("%w%w", ErrNoResult, ErrNoResult))}
+)
+
+// errorID identifies an error in all processes, by its text and by its type or status.
+func errorID(err error) uint64 {
+	kind := ""
+	if own, ok := err.(*callerr.StatusError); ok {
+		kind = strconv.Itoa(callerr.StatusOf(own))
+	} else if t := reflect.TypeOf(err); !slices.Contains(genericErrors, t) {
+		kind = t.String()
+	}
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(kind + " " + err.Error()))
+	return h.Sum64()
+}
+
+// errorEncoder builds the stored form of an error.
+type errorEncoder struct {
+	encoded []byte
+	loss    Loss
+}
+
+// encodeError returns the stored form of err, which must not be cyclic. own is the encoding of err by gob, or nil.
+//
+// It returns nil if err.Error panics, or if err is the zero value of a non-struct type, such as a nil *MyError. Such a value means
+// success, and must not be decoded as a failure.
+func encodeError(err error, own []byte) (e errorEncoder) {
+	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
+		return e
+	}
+	defer func() { _ = recover() }()
+	text := err.Error()
+	e.encoded = append(append(make([]byte, 0, len(text)+64), resultError), text...)
+
+	// The text may quote a client, who must not be able to choose a suffix. So a mark in the text makes its suffix mandatory.
+	if t := reflect.TypeOf(err); (t != textErrorType && t != statusErrorType) || strings.Contains(text, treeMark) {
+		e.encoded = append(e.encoded, treeMark...)
+		e.appendTree(err, own)
+	}
+	if status := statusOf(err); status != 0 || bytes.Contains(e.encoded, []byte(statusMark)) {
+		e.encoded = strconv.AppendInt(append(e.encoded, statusMark...), int64(status), 10)
+	}
+	return e
+}
+
+// statusOf returns the HTTP status of err, or 0.
+func statusOf(err error) int {
+	defer func() { _ = recover() }() // err may wrap a nil pointer
+	if own, ok := errors.AsType[*callerr.StatusError](err); ok {
+		return callerr.StatusOf(own)
+	}
+	return 0
+}
+
+// appendTree appends the words for err and for the errors that it wraps. own is the encoding of err by gob, or nil.
+func (e *errorEncoder) appendTree(err error, own []byte) {
+	defer func() { _ = recover() }() // err may be a nil pointer
+	word := binary.LittleEndian.AppendUint64(make([]byte, 0, errorIDBytes), errorID(err))
+	e.encoded = wordEncoding.AppendEncode(append(e.encoded, ' '), append(word, own...))
+	if own == nil && !isGeneric(err) && (e.loss.Type == nil || e.loss.OnlyType) {
+		e.loss = lossOfError(err)
+	}
+	switch wrapper := err.(type) {
+	case interface{ Unwrap() error }:
+		e.appendWrapped(wrapper.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, inner := range wrapper.Unwrap() {
+			e.appendWrapped(inner)
+		}
+	}
+}
+
+func (e *errorEncoder) appendWrapped(err error) {
+	switch {
+	case err == nil:
+	case isGeneric(err):
+		e.appendTree(err, nil)
+	default:
+		e.appendTree(err, resultTypeOf(reflect.TypeOf(err)).encode(err, fingerprintOf(err)))
+	}
+}
+
+func isGeneric(err error) bool { return slices.Contains(genericErrors, reflect.TypeOf(err)) }
+
+// storedError is what a retry gets in place of the error that its command has returned.
+type storedError struct {
+	// errs begins with an error that has the original's text and status. Copies of those errors in the original's tree that
+	// this process can decode follow, for [errors.As] and for their own Is methods.
+	errs []error
+	// ids has the id of each error in the original's tree.
+	ids []uint64
+}
+
+func (e *storedError) Error() string   { return e.errs[0].Error() }
+func (e *storedError) Unwrap() []error { return e.errs }
+
+// Is compares ids, so the process need not have returned target before.
+func (e *storedError) Is(target error) bool {
+	defer func() { _ = recover() }() // target may be a nil pointer
+	return slices.Contains(e.ids, errorID(target))
+}
+
+// decodeError is the inverse of encodeError. stored is what follows the tag.
+func decodeError(stored string) error {
+	stored, status := cutStatus(stored)
+	text, ids, copies := cutTree(stored)
+	// A copy that is no pointer also satisfies == and a type assertion. The copy of a pointer would not even satisfy errors.Is.
+	if len(ids) == 1 && len(copies) == 1 && reflect.TypeOf(copies[0]).Kind() != reflect.Pointer {
+		return copies[0]
+	}
+	plain := errors.New(text)
+	if status != 0 {
+		plain = callerr.NewStatusError(status, text)
+	}
+	if ids == nil {
+		ids = []uint64{errorID(plain)}
+	}
+	return &storedError{append([]error{plain}, copies...), ids}
+}
+
+// cutStatus removes the suffix that begins with statusMark, if there is a valid one.
+func cutStatus(stored string) (rest string, status int) {
+	if end := strings.LastIndex(stored, statusMark); end >= 0 {
+		status, err := strconv.Atoi(stored[end+len(statusMark):])
+		if err == nil && (status == 0 || (status >= 400 && status <= 599)) {
+			return stored[:end], status
+		}
+	}
+	return stored, 0
+}
+
+// cutTree removes the suffix that begins with treeMark, if there is a valid one.
+func cutTree(stored string) (text string, ids []uint64, copies []error) {
+	end := strings.LastIndex(stored, treeMark)
+	if end < 0 {
+		return stored, nil, nil
+	}
+	for word := range strings.FieldsSeq(stored[end+len(treeMark):]) {
+		b, err := wordEncoding.DecodeString(word)
+		if err != nil || len(b) < errorIDBytes {
+			return stored, nil, nil
+		}
+		ids = append(ids, binary.LittleEndian.Uint64(b))
+		if own := b[errorIDBytes:]; len(own) > 0 {
+			value, err := decodeValue(own[0], own[1:])
+			if copied, ok := value.(error); ok && err == nil {
+				copies = append(copies, copied)
+			}
+		}
+	}
+	return stored[:end], ids, copies
+}
