@@ -153,9 +153,19 @@ func (r *returning) Apply(raft.Entry) any { return r.result() }
 type (
 	job        struct{ ID int }
 	registered struct{ ID int }
+	hiddenJob  struct{ id int }
+	codeError  struct{ Code int }
+	kindError  struct{ kind error }
 )
 
-var errEmpty = errors.New("empty")
+func (e *codeError) Error() string       { return fmt.Sprint("code ", e.Code) }
+func (e kindError) Error() string        { return "refused" }
+func (e kindError) Is(target error) bool { return target == e.kind }
+
+var (
+	errEmpty = errors.New("empty")
+	errCode  = &codeError{1}
+)
 
 // noting is a test whose errors and lines are only noted.
 type noting struct {
@@ -168,7 +178,8 @@ func (n *noting) Log(args ...any)                   { n.lines += fmt.Sprint(args
 
 func TestARetryGetsAnEqualResultOrTheTestFails(t *testing.T) {
 	gob.Register(registered{})
-	const lost, text = "gob.Register(rafttest_test.job{})", "errors.Is and errors.As would fail"
+	gob.Register(&codeError{})
+	const text = "the *fs.PathError would lose its type, so errors.As would fail"
 	for _, c := range []struct {
 		result func() any
 		want   string
@@ -176,9 +187,14 @@ func TestARetryGetsAnEqualResultOrTheTestFails(t *testing.T) {
 		{func() any { return 1 }, ""},
 		{func() any { return registered{1} }, ""},
 		{func() any { return fmt.Errorf("no: %w", errors.New("made anew")) }, ""},
-		{func() any { return job{1} }, lost},
-		{func() any { return errEmpty }, text},
-		{func() any { return errors.Join(fmt.Errorf("queue: %w", errEmpty)) }, text},
+		{func() any { return job{1} }, ""},
+		{func() any { return errEmpty }, ""},
+		{func() any { return errors.Join(fmt.Errorf("queue: %w", errEmpty)) }, ""},
+		{func() any { return &codeError{2} }, ""},
+		{func() any { return hiddenJob{1} }, "the rafttest_test.hiddenJob would be lost"},
+		{func() any { return []job{} }, "use nil for an empty slice"},
+		{func() any { return errCode }, "it would be a copy, which errors.Is does not match"},
+		{func() any { return fmt.Errorf("queue: %w", kindError{errEmpty}) }, "would lose its method Is"},
 		{func() any { return &fs.PathError{Err: errors.New("no")} }, text},
 	} {
 		machine := func() fsm.StateMachine { return &returning{result: c.result} }
@@ -203,7 +219,7 @@ func TestARetryGetsAnEqualResultOrTheTestFails(t *testing.T) {
 			continue
 		}
 		if c.want == text {
-			require.Empty(t, inSession.errors, "the program may compare errors by their text")
+			require.Empty(t, inSession.errors, "the program may need only errors.Is")
 			require.Contains(t, inSession.lines, c.want)
 		} else {
 			require.Contains(t, inSession.errors, c.want)

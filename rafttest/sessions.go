@@ -4,18 +4,17 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"reflect"
 
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// WithSessions declares that the program applies its commands in client sessions; see node.Once. A session stores a
-// command's result in order to return it to a retry. With this option, the test fails for any result that would not
-// survive a restart, such as a sentinel error, or a struct that is not registered with encoding/gob.
+// WithSessions declares that the program applies its commands with idempotency keys or in client sessions; see
+// node.OnceByKey. The group stores the result of such a command in order to return it to a retry. With this option, the
+// test fails for any result that can't be stored, such as a struct with unexported fields.
 //
-// Without this option, such a result fails the test only if the test itself has applied the command in a session. Even
-// then, an error value only causes a warning: its text survives, and the program may need no more than that.
+// Without this option, such a result fails the test only if the test itself has applied the command with a key or in a
+// session. Even then, an error that errors.Is still matches only causes a warning: the program may not need its type.
 func WithSessions() Option { return func(s *settings) { s.sessions = true } }
 
 // losesResults looks for a command result that a client session could not store across a restart. If the program uses
@@ -24,25 +23,29 @@ func (c *checker) losesResults(first *replayRun) string {
 	var second *replayRun
 	for i, e := range c.log[:c.numApplied] {
 		needed, value := c.sessions || e.inSession, first.values[i]
-		if e.Kind != raft.EntryCommand || (!needed && c.hint != "") || apply.Repeatable(value) {
+		if e.Kind != raft.EntryCommand || (!needed && c.hint != "") {
 			continue
 		}
-		problem := fmt.Sprintf("would be lost\nReturn a number, a string or a []byte, or register the "+
-			"type with gob.Register(%T{}) and export its fields", value)
-		if err, ok := value.(error); ok {
+		stored, loss := apply.Stored(value)
+		problem := loss.String()
+		switch {
+		case loss.OnlyType:
+			needed = c.sessions
+		case loss.Type != nil:
+		case !isOtherError(stored, value):
+			continue
+		default:
 			if second == nil {
 				second = c.replay(1)
 			}
-			again, _ := second.values[i].(error)
-			if onlyText(err, again) {
+			// An error that two runs share is a sentinel.
+			if isOtherError(second.values[i], value) {
 				continue
 			}
-			needed = c.sessions
-			problem = "would come back as its text, so errors.Is and errors.As would fail\nReturn a code " +
-				"instead, or an error of a type that is registered with encoding/gob"
+			problem = "it would be a copy, which errors.Is does not match. Don't register the type of a sentinel with encoding/gob"
 		}
-		mistake := fmt.Sprintf("%s returns %s, a %T. If a session repeats the command after a restart, "+
-			"that %s. Package typed does this for you", c.event(i), brief(first.results[i]), value, problem)
+		mistake := fmt.Sprintf("%s returns %s. If the command is retried with a key or in a session after a restart, %s. "+
+			"Package typed stores results for you", c.event(i), brief(first.results[i]), problem)
 		if needed {
 			return mistake
 		}
@@ -51,23 +54,11 @@ func (c *checker) losesResults(first *replayRun) string {
 	return ""
 }
 
-// onlyText reports whether err is a plain message that wraps no sentinel or custom error type. The second argument is
-// the error from a rerun of the same command. An error value that both runs share is a sentinel.
-func onlyText(err, again error) bool {
-	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
-		(t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt") || errors.Is(again, err) {
-		return false
-	}
-	wrapped := []error{errors.Unwrap(err)}
-	if several, ok := err.(interface{ Unwrap() []error }); ok {
-		wrapped = several.Unwrap()
-	}
-	for _, inner := range wrapped {
-		if inner != nil && !onlyText(inner, again) {
-			return false
-		}
-	}
-	return true
+// isOtherError reports whether both results are errors, and errors.Is does not match the first with the second.
+func isOtherError(result, target any) bool {
+	err, _ := result.(error)
+	want, _ := target.(error)
+	return err != nil && want != nil && !errors.Is(err, want)
 }
 
 // checkSessions checks, at the end of a test that uses client sessions, that all command results would survive a
