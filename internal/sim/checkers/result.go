@@ -28,6 +28,12 @@ type receipt struct {
 // count is a sample command result: a flat struct that gob always encodes and decodes without loss.
 type count struct{ Serial uint64 }
 
+// ticket is a sample command result whose type is not registered with gob.
+type ticket struct{ Serials []uint64 }
+
+// errDeclined is wrapped by some results, and errUnused by none.
+var errDeclined, errUnused = errors.New("declined"), errors.New("unused")
+
 // handle is a sample command result that gob can't encode, so a client session can cache it only in memory.
 type handle struct{ serial uint64 }
 
@@ -39,6 +45,7 @@ var registerResults = sync.OnceFunc(func() {
 		// Ignore the error. If gob can't encode v, a later check of the cached results fails.
 		_ = gob.NewEncoder(io.Discard).Encode(v)
 	}
+	_ = gob.NewEncoder(io.Discard).Encode(ticket{})
 })
 
 // Of returns the result of a command.
@@ -70,6 +77,10 @@ func (r Results) Of(serial uint64) any {
 		return &handle{serial}
 	case 11:
 		return errors.New(fmt.Sprint("command ", serial, " is declined"))
+	case 12:
+		return ticket{[]uint64{serial}}
+	case 13:
+		return fmt.Errorf("command %d: %w", serial, errDeclined)
 	}
 	return serial
 }
@@ -79,6 +90,12 @@ func (r Results) Of(serial uint64) any {
 func (r Results) right(serial uint64, got any) bool {
 	ok := reflect.DeepEqual(got, r.Of(serial))
 	switch v := got.(type) {
+	case error:
+		// A stored error is another value, with the same text, that wraps the same errors.
+		want, isError := r.Of(serial).(error)
+		ok = isError && v.Error() == want.Error() && errors.Is(v, errDeclined) == errors.Is(want, errDeclined) && !errors.Is(v, errUnused)
+	case ticket:
+		clear(v.Serials)
 	case []byte:
 		clear(v)
 	case *receipt:
