@@ -213,7 +213,8 @@ func (m *method) decodeCommand(cmd []byte, arg any) (ok bool) {
 
 // decodeValue is the non-generic implementation of [CommandOf.Result].
 func (m *method) decodeValue(value, result any) error {
-	if value == store.ErrEnded {
+	// A retry in a session may get a stored copy of the error.
+	if err, _ := value.(error); errors.Is(err, store.ErrEnded) {
 		return applying.fail(m, raft.NotAppended, "%w", store.ErrEnded)
 	}
 	reply, _ := value.([]byte)
