@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 	"unicode/utf8"
 
 	"github.com/jraft-go/jraft/raft"
@@ -88,7 +89,8 @@ func Import(ctx context.Context, to typed.Target, source string, r io.Reader, pr
 		if p.Offset+len(p.Tickets) > done {
 			var err error
 			// With a key, Do retries when the leader changes.
-			if done, err = importPart.Do(ctx, to, p, typed.Key(rand.Text())); err != nil {
+			key := typed.ExpiringKey(rand.Text(), time.Now().Add(10*time.Minute))
+			if done, err = importPart.Do(ctx, to, p, key); err != nil {
 				return err
 			}
 			progress(done)

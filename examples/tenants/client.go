@@ -20,19 +20,22 @@ var errRefused = errors.New("the request was refused")
 // request sends a request to a random process, and retries on others until it has an answer. An idempotency key makes
 // the retries safe. It decodes the answer into result, unless result is nil.
 func (m *machines) request(ctx context.Context, method, path string, result any) error {
-	key := secure.Text()
+	key, expires := secure.Text(), time.Now().Add(2*waitLimit)
 	return retry(ctx, func(ctx context.Context) error {
 		all := m.running()
-		return send(ctx, method, all[rand.IntN(len(all))].url+path, key, result)
+		return send(ctx, method, all[rand.IntN(len(all))].url+path, key, expires, result)
 	})
 }
 
-func send(ctx context.Context, method, url, key string, result any) error {
+func send(ctx context.Context, method, url, key string, expires time.Time, result any) error {
 	r, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return err
 	}
-	r.Header.Set("Idempotency-Key", key)
+	if key != "" {
+		r.Header.Set("Idempotency-Key", key)
+		r.Header.Set("Idempotency-Expires", expires.UTC().Format(http.TimeFormat))
+	}
 	r.SetBasicAuth("", password) // only the routes below /raft/ check it
 	answer, err := http.DefaultClient.Do(r)
 	if err != nil {

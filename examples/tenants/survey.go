@@ -24,7 +24,7 @@ func (d *demo) survey(ctx context.Context) (map[*process][]replica, error) {
 	all := map[*process][]replica{}
 	for _, p := range d.running() {
 		var page struct{ Groups []replica }
-		if err := send(ctx, "GET", p.url+"/raft/groups", "", &page); err != nil {
+		if err := send(ctx, "GET", p.url+"/raft/groups", "", time.Time{}, &page); err != nil {
 			// The process may still be joining the cluster. Use %v instead of %w, so that a 404 does not end the
 			// retries.
 			return nil, fmt.Errorf("%s lists no groups: %v", p.id, err)

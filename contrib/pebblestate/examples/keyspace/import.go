@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/raft"
@@ -160,7 +161,7 @@ func (j importJob) copyAll(ctx context.Context, sources []string) error {
 	for _, name := range sources {
 		err := eachPart(ctx, j.Group(name), next[name], func(part []record, next string) error {
 			_, err := spread(j.Cluster, part, func(g *cluster.Group, batch []record) (int, error) {
-				_, err := put.Do(ctx, g, batch, typed.Key(rand.Text()))
+				_, err := put.Do(ctx, g, batch, newKey())
 				return len(batch), err
 			})
 			if err != nil {
@@ -232,14 +233,17 @@ func (j importJob) compare(ctx context.Context, name string) (records, found int
 }
 
 func (j importJob) summarize(ctx context.Context, name string) (s summary, index raft.Index, err error) {
-	s, err = summarize.Do(ctx, j.Group(name), struct{}{}, typed.Key(rand.Text()), typed.IndexTo(&index))
+	s, err = summarize.Do(ctx, j.Group(name), struct{}{}, newKey(), typed.IndexTo(&index))
 	return s, index, err
 }
 
 func (j importJob) save(ctx context.Context, name string, p progress) error {
-	_, err := setProgress.Do(ctx, j.Group(name), p, typed.Key(rand.Text()))
+	_, err := setProgress.Do(ctx, j.Group(name), p, newKey())
 	return err
 }
+
+// newKey returns an idempotency key, with which Do retries when the leader changes.
+func newKey() typed.DoOption { return typed.ExpiringKey(rand.Text(), time.Now().Add(10*time.Minute)) }
 
 func conflict(format string, args ...any) error {
 	return service.Error(http.StatusConflict, fmt.Sprintf(format, args...))

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -58,7 +57,7 @@ func undelete(ctx context.Context, c *cluster.Cluster, lost io.Reader) (stored i
 	var size int
 	flush := func() error {
 		n, err := spread(c, part, func(g *cluster.Group, batch []record) (int, error) {
-			return putAbsent.Do(ctx, g, batch, typed.Key(rand.Text()))
+			return putAbsent.Do(ctx, g, batch, newKey())
 		})
 		stored, part, size = stored+n, nil, 0
 		return err
