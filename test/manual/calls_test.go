@@ -53,11 +53,11 @@ func TestKey(t *testing.T) {
 	onGroup(t, 3, func(g *group) {
 		ctx, n, command := g.ctx, g.follower(), addOne
 		// readme:begin
-		key := rand.Text() // or the ID that your client has given its request
-		result, err := n.Apply(ctx, command, node.OnceByKey(key, time.Time{}))
+		key, expires := rand.Text(), time.Now().Add(2*time.Minute) // draw both once, and pass both with every attempt
+		result, err := n.Apply(ctx, command, node.OnceByKey(key, expires))
 		// readme:end
 		require.NoError(g, err)
-		again, err := g.leader().Apply(ctx, command, node.OnceByKey(key, time.Time{}))
+		again, err := g.leader().Apply(ctx, command, node.OnceByKey(key, expires))
 		require.NoError(g, err)
 		require.Equal(g, result.Value, again.Value)
 		require.EqualValues(g, 1, g.count("n1"))
