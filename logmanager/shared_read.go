@@ -3,6 +3,7 @@ package logmanager
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -10,6 +11,9 @@ import (
 
 // gapBytes is the largest gap between two byte ranges that are still fetched with a single read, to save a system call.
 const gapBytes = 2 << 10
+
+// readBuffers pools the buffers of windows. Allocating one costs more than the rest of a small read.
+var readBuffers = sync.Pool{New: func() any { return new([windowBytes]byte) }}
 
 // Read appends a group's entries from lo to hi to dst; see [Segments.Read]. It seeks directly to the entries, so its
 // cost does not depend on how much other groups have written.
@@ -31,7 +35,10 @@ func (s *Shared) Read(
 		if lo < r.hi && s.dialect.spanBytes == 0 {
 			s.prefetch(&l, segments, lo, r.hi, &budget{maxBytes, prefetchExtents})
 		}
+		buffer := readBuffers.Get().(*[windowBytes]byte)
+		r.data = buffer[:0]
 		err := s.collect(&r, &l, segments)
+		readBuffers.Put(buffer)
 		if err == nil {
 			return r.entries, nil
 		}

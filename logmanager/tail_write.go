@@ -74,6 +74,9 @@ func (t *Tail) Entries(lo, hi raft.Index, maxBytes int) []raft.Entry {
 		return nil
 	}
 	from, to := int(lo-first), int(hi-first)+1
+	if maxBytes >= t.bytes {
+		return t.entries[from:to:to]
+	}
 	bytes, n := 0, from
 	for n < to {
 		bytes += t.entries[n].FrameBytes()
