@@ -143,3 +143,64 @@ func TestFollowLogWaitsForCommandsAndForTheDisk(t *testing.T) {
 		require.ErrorIs(t, err, raft.ErrStopped)
 	})
 }
+
+// readCountingStore counts the entries that are read.
+type readCountingStore struct {
+	memoryStore
+	read atomic.Int64
+}
+
+func (s *readCountingStore) Read(g raft.GroupID, lo, hi raft.Index, maxBytes int, dst []raft.Entry) ([]raft.Entry, error) {
+	entries, err := s.memoryStore.Read(g, lo, hi, maxBytes, dst)
+	s.read.Add(int64(len(entries) - len(dst)))
+	return entries, err
+}
+
+func TestFollowLogCopiesNewCommandsFromMemory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		store := &readCountingStore{}
+		n := newCluster(t, 1, func(o *node.Options) { o.Store = store }).leader()
+		from := applyText(t, n, "old") + 1
+		before, got := store.read.Load(), make(chan string)
+		for range 3 {
+			go func() {
+				for e, err := range n.FollowLog(t.Context(), from) {
+					if err == nil {
+						text := string(e.Data)
+						clear(e.Data) // the caller owns the data
+						got <- text
+					}
+				}
+			}()
+		}
+		<-time.After(time.Millisecond)
+
+		for _, command := range []string{"a", "b", "c"} {
+			applyText(t, n, command)
+			require.Equal(t, []string{command, command, command}, []string{<-got, <-got, <-got})
+		}
+
+		require.Equal(t, before, store.read.Load())
+	})
+}
+
+func TestPageOfReadLogReadsLittleMore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		store := &readCountingStore{}
+		n := newCluster(t, 1, func(o *node.Options) { o.Store = store }).leader()
+		from := applyText(t, n, "first")
+		for range 200 {
+			applyText(t, n, "next")
+		}
+		before := store.read.Load()
+
+		for e, err := range n.ReadLog(t.Context(), from) {
+			require.NoError(t, err)
+			if e.Index == from+9 {
+				break
+			}
+		}
+
+		require.Less(t, store.read.Load()-before, int64(40))
+	})
+}

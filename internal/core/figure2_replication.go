@@ -169,6 +169,9 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	c.log.Verify(proven)
 	c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))
 	c.afterAppendEntries(b, lastBefore, proven)
+	if c.askAgainWhenDurable(from, b, proven) {
+		return
+	}
 	// Figure 2, State: the entries are durable before the reply leaves.
 	reply := &message.AppendEntriesReply{Match: proven, Prev: b.Prev.Index}
 	if proven <= c.log.DurableInTerm() {
@@ -180,7 +183,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 
 // accept appends entries that follow a matching entry, and truncates the log at the first conflict. Entries that
 // already match are kept, because the message may be stale and later entries may be acknowledged (§5.3). It returns
-// how many of the given entries the log now has, which is fewer than all if the disk is full.
+// how many of the given entries the log now has, which is fewer than all if the disk is full or lags.
 func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 	all := len(entries)
 	for len(entries) > 0 {
@@ -197,7 +200,7 @@ func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 		entries = entries[1:]
 	}
 	// Figure 2, AppendEntries step 4: append the entries that the log lacks.
-	fit := c.reserveRoom(entries)
+	fit := c.reserveRoom(c.withinUnwrittenLimit(entries))
 	return all - len(entries) + len(fit), c.log.Append(fit...)
 }
 

@@ -47,6 +47,7 @@ func (c *Core) enqueue(p *Proposal) error {
 func (c *Core) leaderLink() forward.Link {
 	return forward.Link{
 		Now: c.now, OverdueAt: c.repeatTime(), Process: c.o.StartNonce, Limits: &c.o.Replication,
+		BatchBytes: c.forwardedBatchBytes(),
 		Gone:       c.leaderGone() || c.now < c.holdUntil,
 		RetryPause: c.o.HeartbeatInterval, RetryFor: c.times.successor,
 	}
@@ -105,7 +106,7 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 		// term.
 		return
 	}
-	window := c.o.Replication.WindowBytes
+	window := c.forwardedWindow()
 	switch reply, err := c.leading.forwarded.Receive(from, b, conf, window, c.appendForwarded); {
 	case errors.Is(err, forward.ErrTooManySenders):
 		// The table that deduplicates forwarded commands is full. Step down, because only a new term clears it. This is
@@ -148,7 +149,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		c.send(from, reply)
 		return reply
 	}
-	if !c.roomForBatch(b) || (b.Ordered && c.contested()) {
+	if !c.roomForBatch(b) || c.batchAwaitsDisk(b) || (b.Ordered && c.contested()) {
 		return nil
 	}
 	reply := &message.ProposeReply{
@@ -213,7 +214,11 @@ func (c *Core) readyProposals(ps []Proposal) int {
 	if c.delaysCommands() || (c.awaitsOldLeader() && !c.awaitsSuccessor()) {
 		return 0
 	}
-	pending := c.pendingBytes
+	// A stream of proposals must not take the room that a follower's batch waits for.
+	if !c.waiting.overtaken && c.nextBatchAwaitsDisk() {
+		return 0
+	}
+	pending, memory := c.pendingBytes, 0
 	for i := range ps {
 		bytes := int64(raft.FrameHead + len(ps[i].Data))
 		if ps[i].WaitForRoom && pending > 0 && (pending+bytes > c.o.MaxPendingBytes || c.batchIsNext()) {
@@ -222,7 +227,10 @@ func (c *Core) readyProposals(ps []Proposal) int {
 		if ps[i].Ordered && (c.awaitsSuccessor() || c.contested()) {
 			return i
 		}
-		pending += bytes
+		if c.commandAwaitsDisk(memory) {
+			return i
+		}
+		pending, memory = pending+bytes, memory+int(bytes)+entryOverhead
 	}
 	return len(ps)
 }

@@ -99,7 +99,8 @@ func (c *Core) othersAreQuorum() bool { return ballotbox.Agreed(c.configuration(
 
 // diskFallsBehind reports whether so many commands wait for the disk, or for so long, that this leader may soon refuse others.
 func (c *Core) diskFallsBehind() bool {
-	return c.room.unwritten >= c.o.MaxPendingBytes/4 || c.writeStalled(c.o.ElectionTimeout)
+	return c.room.unwritten >= c.o.MaxPendingBytes/4 || c.writeStalled(c.o.ElectionTimeout) ||
+		(c.room.unwritten > 0 && c.holdsBackCommands())
 }
 
 // wouldLeadSlowly reports whether a follower is slow, or would be a poor relief from this slow leader.

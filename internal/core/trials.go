@@ -49,6 +49,8 @@ const (
 // Options.MaxPendingBytes.
 type trials struct {
 	queue []untried
+	// bytes is the size of the commands in the queue.
+	bytes int
 	clock queueClock
 	// expiredSinceTick is set if a command has expired since the last Tick.
 	expiredSinceTick bool
@@ -123,6 +125,7 @@ func (c *Core) queueForTrial(u untried) {
 	t := &c.leading.trials
 	u.queuedAt = t.readClock(c.now)
 	t.queue = append(t.queue, u)
+	t.bytes += u.bytes()
 	c.pendingBytes += int64(u.bytes())
 	if u.batch != nil {
 		u.batch.left++
@@ -280,6 +283,7 @@ func (c *Core) refuseUntried(refusal error) {
 // settle adds a queued command to the batch r with the given data, or refuses it, and tells its proposer.
 func (c *Core) settle(r *entryBatch, u *untried, data []byte, refusal error) {
 	var at raft.LogID
+	c.leading.trials.bytes -= u.bytes()
 	c.pendingBytes -= int64(u.bytes())
 	if refusal == nil {
 		// Count the command at the size with which it was accepted, or what its trial has added could exceed the limit.
@@ -335,7 +339,7 @@ func (c *Core) machinePatience() time.Duration {
 // machine. A trial that has delayed no other command may take as long as it needs.
 func (c *Core) trialStalled(d time.Duration) bool {
 	t := &c.leading.trials
-	return t.running && (t.void() || len(t.queue) > 1) && c.now-max(t.begunAt, c.log.AppliedAt()) >= d
+	return t.running && (t.void() || len(t.queue) > 1 || c.holdsBackCommands()) && c.now-max(t.begunAt, c.log.AppliedAt()) >= d
 }
 
 // abandonStalledTrial refuses the queued commands when their trial stalls, and this leader is about to be replaced. One

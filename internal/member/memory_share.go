@@ -2,18 +2,21 @@ package member
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file keeps the members of a Host within one budget of memory for committed entries.
+// This file keeps the members of a Host within two budgets of memory: one for the entries that are cached or wait for a state
+// machine, and one for those that wait for the disk.
 //
-// A cached entry can be evicted afterwards, but an entry that the state machine has been given can't be taken back. So
-// the budget limits those entries before each iteration of the event loop, and is charged for them even if it overflows.
+// A cached entry can be evicted afterwards, but an entry that the state machine or the disk has been given can't be taken back.
+// So the budgets limit those entries before each iteration of the event loop, and are charged for them even if they overflow.
 //
-// Invariant: while the budget is overdrawn, no member's unapplied entries grow beyond MinApplyBytes and one entry.
+// Invariant: while a budget is overdrawn, no member's unapplied entries grow beyond MinApplyBytes and one entry, and no member's
+// unwritten entries grow beyond MinUnwrittenBytes and one entry.
 
 // Budget counts the bytes that several members hold.
 type Budget interface {
@@ -29,15 +32,20 @@ type SharedMemory struct {
 	// MinApplyBytes is how much may wait for the state machine however short the budget is, so that stuck state machines
 	// hold up no other group.
 	MinApplyBytes int
+	// Unwritten is the budget for the entries that wait for the disk.
+	Unwritten Budget
+	// MinUnwrittenBytes is how much may wait for the disk however short that budget is, so that no group starves.
+	MinUnwrittenBytes int
 	// Unit is the granularity of charges. Rounding down avoids an update of the shared budget for every small change.
 	Unit int
 }
 
-// memoryShare is a member's part of the budget.
+// memoryShare is a member's part of the budgets.
 type memoryShare struct {
 	SharedMemory
 	maxApplyBytes int
-	charged       int64
+	// charged and chargedUnwritten are the member's parts of the two budgets.
+	charged, chargedUnwritten int64
 }
 
 // allowance returns how many bytes the member may hold. It may keep what it has, and grow to the size of the free part,
@@ -59,19 +67,38 @@ func (s *memoryShare) setCharge(bytes int64) {
 	}
 }
 
-// LimitMemory decides how much the next iteration of the event loop may pass to the state machine. A member with
+// unwrittenAllowance returns how many bytes may wait for the disk. The member must leave as much free as it holds, so the shares of
+// busy members become equal as their writes finish.
+func (s *memoryShare) unwrittenAllowance() int {
+	free := s.Unwritten.Free()
+	if free < 0 {
+		return 0
+	}
+	return int(min((free+s.chargedUnwritten)/2, math.MaxInt32))
+}
+
+func (s *memoryShare) setUnwrittenCharge(bytes int64) {
+	if bytes != s.chargedUnwritten {
+		s.Unwritten.Charge(bytes - s.chargedUnwritten)
+		s.chargedUnwritten = bytes
+	}
+}
+
+// LimitMemory decides how much the next iteration of the event loop may pass to the state machine and to the disk. A member with
 // Options.Memory calls it before [Member.Feed], with the messages that it is about to feed.
 func (m *Member[C]) LimitMemory(received []raft.Message) {
 	s := &m.share
 	limit := int(min(s.allowance(), int64(s.maxApplyBytes)))
 	m.core.SetMaxApplyBytes(max(limit, s.MinApplyBytes))
-	if limit < s.maxApplyBytes {
+	unwritten := s.unwrittenAllowance()
+	m.core.LimitUnwritten(int32(max(unwritten, s.MinUnwrittenBytes)), int32(s.MinUnwrittenBytes))
+	if min(limit, unwritten) < s.maxApplyBytes {
 		detachEntries(received)
 	}
 }
 
 // detachEntries replaces the entries in messages by copies. A received entry keeps its whole message in memory, even
-// after the other entries have been evicted. The original is not changed, because a transport may share it with the sender.
+// after the other entries have been evicted or dropped. The original is not changed, because a transport may share it with the sender.
 func detachEntries(messages []raft.Message) {
 	for i := range messages {
 		original, ok := messages[i].Body.(*message.AppendEntries)
@@ -87,20 +114,27 @@ func detachEntries(messages []raft.Message) {
 	}
 }
 
-// ChargeMemory evicts unneeded entries from the log's cache, and charges the budget for the rest. If that does not fit,
-// it also evicts the entries that can be read from the disk again. A member with Options.Memory calls it after each
-// iteration of the event loop.
-func (m *Member[C]) ChargeMemory() {
+// NoReader is the argument of [Member.ChargeMemory] while no reader of the log needs cached entries.
+const NoReader = raft.Index(math.MaxUint64)
+
+// ChargeMemory evicts unneeded entries from the log's cache, and charges the budgets for the rest. Readers of the log need the
+// entries from the index read on. If the entries don't fit, it also evicts those that can be read from the disk again. A member
+// with Options.Memory calls it after each iteration of the event loop.
+func (m *Member[C]) ChargeMemory(read raft.Index) {
 	s := &m.share
-	cached, applying := m.core.EvictUnneeded()
+	cached, applying := m.core.EvictUnneeded(read)
 	held := s.round(cached + applying)
 	if held > 0 && held > s.allowance() {
-		m.core.EvictCommitted()
-		// The entries that remain cached are not committed and durable yet, and have limits of their own.
+		// The entries that remain cached are charged as unwritten, or fit into the minimum of those.
+		m.core.EvictDurable(s.MinUnwrittenBytes)
 		held = s.round(applying)
 	}
 	s.setCharge(held)
+	s.setUnwrittenCharge(s.round(m.core.UnwrittenMemory()))
 }
 
-// ReleaseMemory returns the share of a member that has ended to the budget.
-func (m *Member[C]) ReleaseMemory() { m.share.setCharge(0) }
+// ReleaseMemory returns the shares of a member that has ended to the budgets.
+func (m *Member[C]) ReleaseMemory() {
+	m.share.setCharge(0)
+	m.share.setUnwrittenCharge(0)
+}

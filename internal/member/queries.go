@@ -39,6 +39,12 @@ func (m *Member[C]) Address(id raft.PeerID) (addr string, known bool) { return m
 // Settled returns the range of log indexes that are both committed and durable.
 func (m *Member[C]) Settled() (first, last raft.Index) { return m.core.Settled() }
 
+// SettledEntries implements [core.Core.SettledEntries].
+func (m *Member[C]) SettledEntries() []raft.Entry { return m.core.SettledEntries() }
+
+// FirstInMemory implements [core.Core.FirstInMemory].
+func (m *Member[C]) FirstInMemory() raft.Index { return m.core.FirstInMemory() }
+
 // DiskFull reports whether the log has too little free space to accept commands.
 func (m *Member[C]) DiskFull() bool { return m.core.DiskFull() }
 

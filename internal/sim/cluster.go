@@ -51,7 +51,7 @@ type Config struct {
 	Trials bool
 	// RememberCommit makes the members store their commit indexes, and start with them.
 	RememberCommit bool
-	// HostMemory, if not 0, is each host's budget for committed entries, in bytes.
+	// HostMemory, if not 0, is each host's budget for committed entries, and that for unwritten ones, in bytes.
 	HostMemory int
 
 	// Protocol, if not nil, makes the members communicate in the wire protocol of another Raft library.

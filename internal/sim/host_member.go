@@ -139,6 +139,7 @@ func (m *member) writeShared(w logmanager.Write) {
 		m.tripped, w.Entries = true, []raft.Entry{e}
 	}
 	m.note("write", w.Seq, uint64(w.Truncate), uint64(len(w.Entries)), uint64(w.Compact))
+	m.checkUnwrittenBudget(&w)
 	m.seat.Write(w)
 }
 

@@ -6,19 +6,23 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file simulates a host's budget of memory for committed entries. With Config.HostMemory, the members of a host
-// share a real budget, and a checker compares it with what their state machines were given (invariant I31). Otherwise
-// each member finds its budget exhausted at random.
+// This file simulates a host's budgets of memory for committed and for unwritten entries. With Config.HostMemory, the members
+// of a host share real budgets, and a checker compares them with what their state machines and their disk were given
+// (invariant I31). Otherwise each member finds its budgets exhausted at random.
 
 // minApplyBytes is how much may wait for a state machine while a real budget is exhausted.
 const minApplyBytes = 600
 
+// minUnwrittenBytes is how much may wait for the disk while a budget is exhausted.
+const minUnwrittenBytes = 500
+
 // memoryUse is a member's use of its host's memory.
 type memoryUse struct {
-	charged int64
+	charged [budgetKinds]int64
 	// isExhausted is the drawn state of the budget, in a run without Config.HostMemory.
 	isExhausted bool
 
@@ -28,7 +32,26 @@ type memoryUse struct {
 	wasOverdrawn bool
 	// read is the limit of the latest read for the state machine, until entries are next passed on. It is 0 otherwise.
 	read int
+
+	unwritten []unwrittenBatch
+	// diskWasOverdrawn is set if the host's unwritten commands exceeded the budget when the member's turn began.
+	diskWasOverdrawn bool
 }
+
+// unwrittenBatch is the size of the commands in a write that the member does not know to be durable.
+type unwrittenBatch struct {
+	seq   uint64
+	bytes int
+}
+
+// budgetKind selects one of a host's budgets.
+type budgetKind int
+
+const (
+	committedBudget budgetKind = iota
+	unwrittenBudget
+	budgetKinds
+)
 
 // appliedBatch is a run of entries that a state machine has been given.
 type appliedBatch struct {
@@ -36,8 +59,11 @@ type appliedBatch struct {
 	bytes int
 }
 
-// budget is a member's handle on its host's budget. It implements member.Budget.
-type budget struct{ *member }
+// budget is a member's handle on one of its host's budgets. It implements member.Budget.
+type budget struct {
+	*member
+	kind budgetKind
+}
 
 // Free implements member.Budget.
 func (b budget) Free() int64 {
@@ -49,18 +75,21 @@ func (b budget) Free() int64 {
 	}
 	free := int64(b.host.s.memory)
 	for _, m := range b.host.members {
-		free -= m.memory.charged
+		free -= m.memory.charged[b.kind]
 	}
 	return free
 }
 
 // Charge implements member.Budget.
-func (b budget) Charge(bytes int64) { b.memory.charged += bytes }
+func (b budget) Charge(bytes int64) { b.memory.charged[b.kind] += bytes }
 
 func (m *member) hasBudget() bool { return m.host != nil && m.host.s.memory > 0 }
 
 func (m *member) sharedMemory() decide.SharedMemory {
-	shared := decide.SharedMemory{Budget: budget{m}, MinApplyBytes: 1, Unit: 1}
+	shared := decide.SharedMemory{
+		Budget: budget{m, committedBudget}, MinApplyBytes: 1, Unit: 1,
+		Unwritten: budget{m, unwrittenBudget}, MinUnwrittenBytes: minUnwrittenBytes,
+	}
 	if m.hasBudget() {
 		shared.MinApplyBytes = minApplyBytes
 	}
@@ -72,10 +101,12 @@ func (m *member) limitMemory() {
 	if !m.hasBudget() {
 		return
 	}
-	total := 0
+	total, unwritten := 0, 0
 	for _, other := range m.host.members {
-		total += other.unappliedBytes()
+		total, unwritten = total+other.unappliedBytes(), unwritten+other.unwrittenBytes()
 	}
+	m.memory.diskWasOverdrawn = unwritten > m.host.s.memory
+	m.memory.unwritten = slices.DeleteFunc(m.memory.unwritten, func(b unwrittenBatch) bool { return b.seq <= m.in.Written })
 	m.memory.wasOverdrawn = total > m.host.s.memory
 	m.machine.LimitMemory(m.in.Messages)
 }
@@ -89,10 +120,10 @@ func (m *member) freeMemory() {
 		m.snapshots.Applier.Shrink()
 	}
 	if m.hasBudget() {
-		m.machine.ChargeMemory()
+		m.machine.ChargeMemory(decide.NoReader)
 	} else if drawn >= 1 && drawn <= 4 {
 		m.memory.isExhausted = drawn == 1
-		m.machine.ChargeMemory()
+		m.machine.ChargeMemory(decide.NoReader)
 		m.machine.LimitMemory(nil)
 	}
 }
@@ -115,7 +146,7 @@ func (m *member) limitFetch(f core.Fetch) core.Fetch {
 		return f
 	}
 	if f.Peer != "" {
-		f.MaxBytes = min(f.MaxBytes, max(int(budget{m}.Free()), minApplyBytes))
+		f.MaxBytes = min(f.MaxBytes, max(int(budget{m, committedBudget}.Free()), minApplyBytes))
 		return f
 	}
 	m.memory.read = f.MaxBytes
@@ -145,4 +176,35 @@ func (m *member) checkApplyBudget(entries []raft.Entry) {
 	}
 	m.memory.read = 0
 	m.memory.unapplied = append(m.memory.unapplied, appliedBatch{entries[len(entries)-1].Index, bytes})
+}
+
+// unwrittenBytes returns the size of the commands that the member has given to the disk, and does not know to be durable.
+func (m *member) unwrittenBytes() (sum int) {
+	for _, b := range m.memory.unwritten {
+		sum += b.bytes
+	}
+	return sum
+}
+
+// checkUnwrittenBudget checks that the disk gets no more than a member's minimum and one command while the host's memory is
+// exhausted. A leader that tries commands is exempt, because it has taken them before their trials.
+func (m *member) checkUnwrittenBudget(w *logmanager.Write) {
+	if !m.hasBudget() {
+		return
+	}
+	bytes, last := 0, 0
+	for i := range w.Entries {
+		if e := &w.Entries[i]; e.Kind == raft.EntryCommand || e.Kind == raft.EntrySession || e.Kind == raft.EntryRestore {
+			bytes, last = bytes+e.FrameBytes(), e.FrameBytes()
+		}
+	}
+	if bytes == 0 {
+		return
+	}
+	m.memory.unwritten = append(m.memory.unwritten, unwrittenBatch{w.Seq, bytes})
+	if m.memory.diskWasOverdrawn && !(m.c.Trials && m.Status.Role == core.Leader) {
+		m.host.s.count("a write beyond the budget")
+		m.c.check(m.unwrittenBytes()-last < minUnwrittenBytes, "I31 bounds",
+			"m%d of %s has %d unwritten bytes, although its host's memory is exhausted", m.Index, m.label, m.unwrittenBytes())
+	}
 }

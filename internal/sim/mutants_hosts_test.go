@@ -7,6 +7,14 @@ var hostScripted = []mutant{
 		{"m.core.SetMaxApplyBytes(max(limit, s.MinApplyBytes))", "m.core.SetMaxApplyBytes(s.maxApplyBytes)"}}},
 	{"on a host, entries that overflow the budget are not charged", "internal/member/memory_share.go", [][2]string{
 		{"held = s.round(applying)", "held = 0"}}},
+	{"on a host, unwritten entries are not charged", "internal/member/memory_share.go", [][2]string{
+		{"s.setUnwrittenCharge(s.round(m.core.UnwrittenMemory()))", ""}}},
+	{"on a host, unwritten entries of a follower have no limit", "internal/core/slow_disk.go", [][2]string{
+		{"if isCommand(&entries[i]) && c.awaitsDisk(more) {", "if false {"}}},
+	{"on a host, unwritten entries of a leader have no limit", "internal/core/forwarding.go", [][2]string{
+		{"if c.commandAwaitsDisk(memory) {", "if false {"}}},
+	{"on a host, unwritten entries that were forwarded have no limit", "internal/core/forwarding.go", [][2]string{
+		{" || c.batchAwaitsDisk(b)", ""}}},
 	{"on a host, a hung state machine keeps every entry", "internal/core/full_disk.go", [][2]string{
 		{"over := limit > 0 &&", "over := false && limit > 0 &&"}}},
 	{"on a host, a version rises although a member withholds it", "internal/message/report.go",

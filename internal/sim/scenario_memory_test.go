@@ -28,6 +28,7 @@ func TestScenarioHostsWithLittleMemory(t *testing.T) {
 	if *memorySeedsFlag >= 20 {
 		require.Positive(t, seen["a batch beyond the budget"], "I35 not vacuous")
 		require.Positive(t, seen["a read beyond the budget"], "I35 not vacuous")
+		require.Positive(t, seen["a write beyond the budget"], "I31 not vacuous")
 	}
 }
 
@@ -72,6 +73,35 @@ func TestScenarioHostsKeepToTheirMemory(t *testing.T) {
 			m.wake()
 		}
 		s.repair()
+		s.settle()
+		s.end(nil)
+	}}).Failure)
+}
+
+// The disk of each host hangs in turn, while commands arrive at the leaders and at the followers.
+func TestScenarioHostsWhoseDisksHangKeepToTheirMemory(t *testing.T) {
+	const memory, command = 2 << 10, 200
+	report(t, Run(Config{Swarm: calm(1), HostMemory: memory, Script: func(c *Cluster) {
+		s := c.newSite(calmHosts(4))
+		for _, stuck := range s.hosts {
+			s.settle()
+			stuck.volume.Held = true
+			for range 4 {
+				for _, g := range s.groups {
+					for _, m := range g.members[:3] {
+						g.writeTo(m, commands{n: 5, bytes: command})
+					}
+				}
+				s.elapse(s.election / 10)
+			}
+			total := 0
+			for _, m := range stuck.members {
+				total += m.unwrittenBytes()
+			}
+			s.first().check(total > memory/4 && total <= memory+len(stuck.members)*(minUnwrittenBytes+2*command),
+				"I31 bounds", "the hung disk was given %d bytes", total)
+			s.repair()
+		}
 		s.settle()
 		s.end(nil)
 	}}).Failure)

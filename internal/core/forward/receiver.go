@@ -96,6 +96,7 @@ func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
 			return
 		}
 		// Dequeue this batch, and any earlier ones, which the follower has given up on.
+		m.waitingBytes -= totalBytes(m.waiting[:at+1])
 		m.waiting = slices.Delete(m.waiting, 0, at+1)
 		m.remember(b, reply, &r.past)
 		r.members = append(slices.Delete(r.members, turn, turn+1), m)
@@ -151,9 +152,27 @@ func (r *Receiver) turn(conf *raft.Configuration) int {
 // Waiting reports whether a forwarded batch of commands could be appended as soon as the leader has room.
 func (r *Receiver) Waiting(conf *raft.Configuration) bool { return r.turn(conf) >= 0 }
 
+// Next returns the batch that is appended next, or nil if no batch is ready.
+func (r *Receiver) Next(conf *raft.Configuration) *message.Propose {
+	turn := r.turn(conf)
+	if turn < 0 {
+		return nil
+	}
+	m := r.members[turn]
+	return m.waiting[slices.IndexFunc(m.waiting, m.isNext)]
+}
+
 // Idle reports whether no forwarded commands are queued.
 func (r *Receiver) Idle() bool {
 	return !slices.ContainsFunc(r.members, func(m *member) bool { return len(m.waiting) > 0 })
+}
+
+// WaitingBytes returns the size of the queued commands.
+func (r *Receiver) WaitingBytes() (bytes int) {
+	for _, m := range r.members {
+		bytes += m.waitingBytes
+	}
+	return bytes
 }
 
 // member finds or creates the record of a follower's forwarded commands. Records of removed followers are evicted
@@ -205,7 +224,8 @@ type member struct {
 	// list is last. Old lists are kept because requests from before a restart may arrive late.
 	starts []batchReplies
 	// waiting queues the command batches that can't be appended yet, ordered by Seq. All come from the same process.
-	waiting []*message.Propose
+	waiting      []*message.Propose
+	waitingBytes int
 }
 
 // batchReplies caches the replies that one follower process may still ask the leader to resend. It is ordered by Seq,
@@ -252,6 +272,7 @@ func (m *member) hold(b *message.Propose, windowBytes int) {
 		}
 	}
 	m.waiting = slices.Delete(m.waiting, n, len(m.waiting))
+	m.waitingBytes = totalBytes(m.waiting)
 }
 
 // holds reports whether the leader has queued the given batch of commands, so that the follower need not resend it. It
@@ -281,6 +302,13 @@ func (m *member) remember(b *message.Propose, reply *message.ProposeReply, past 
 		list = nil
 	}
 	m.starts = append(m.starts, append(list, keepReply(reply)))
+}
+
+func totalBytes(batches []*message.Propose) (bytes int) {
+	for _, b := range batches {
+		bytes += Bytes(b)
+	}
+	return bytes
 }
 
 // Bytes returns the size of the commands in b, including their log entry headers.

@@ -84,6 +84,8 @@ type Link struct {
 	// Process is a random ID that changes whenever the follower restarts.
 	Process uint64
 	Limits  *replicator.Limits
+	// BatchBytes is the size of a full batch.
+	BatchBytes int
 	// Gone is set if the leader is probably dead, or about to hand over. No new commands are sent then.
 	Gone bool
 	// RetryPause is the time between two attempts of an ordered command during a transfer, and RetryFor limits all of them.
@@ -143,7 +145,7 @@ func (s *Sender) nextAt(l *Link) time.Duration {
 	case len(s.sent) >= min(MaxInFlight, l.Limits.WindowMessages),
 		s.sentBytes >= l.Limits.WindowBytes:
 		return notDue
-	case s.queuedBytes >= l.Limits.BatchBytes:
+	case s.queuedBytes >= l.BatchBytes:
 		return l.Now // the batch is full, so a pause would not make it larger
 	}
 	oldest := s.sent[0].sentAt
@@ -164,7 +166,7 @@ func (s *Sender) Next(l *Link, seq uint64) *message.Propose {
 	if len(s.sent) == 0 {
 		s.repeatAt = l.OverdueAt
 	}
-	b := s.cut(l.Limits.BatchBytes)
+	b := s.cut(l.BatchBytes)
 	b.seq, b.sentAt = seq, l.Now
 	s.sent = append(s.sent, b)
 	s.queuedBytes, s.sentBytes = s.queuedBytes-b.bytes, s.sentBytes+b.bytes

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"math"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/prefetch"
@@ -14,6 +15,11 @@ func (l *Log) FirstInMemory() raft.Index { return l.tail.FirstInMemory() }
 
 // CachedBytes returns the encoded size of the cached entries.
 func (l *Log) CachedBytes() int { return l.tail.CachedBytes() }
+
+// Cached returns those of the entries from lo to hi that are cached. The slice is shared: the caller must not change it.
+func (l *Log) Cached(lo, hi raft.Index) []raft.Entry {
+	return l.tail.Entries(max(lo, l.FirstInMemory()), hi, math.MaxInt)
+}
 
 // Evict removes the durable entries up to i from the cache.
 func (l *Log) Evict(i raft.Index) { l.tail.Evict(i) }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/engine/storage"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -55,7 +56,7 @@ func (r *Replica) isSoleVoter(log *logmanager.Stored, c raft.Configuration) bool
 // if the log can't be read, which the replay then reports, or if the log has another entry in place of last.
 func (r *Replica) findDroppedCommand(from raft.Index, last raft.LogID) (dropped error) {
 	for {
-		entries, err := r.stores.ReadEntries(from, last.Index)
+		entries, err := r.stores.ReadEntries(from, last.Index, storage.MaxReadBytes)
 		if err != nil {
 			return nil
 		}

@@ -52,14 +52,14 @@ func openWithCommands(t *testing.T, s *Stores, commands int) {
 func TestNothingIsReadOnceTheMemberStops(t *testing.T) {
 	s := newStores(t, Options{})
 	openWithCommands(t, s, 3)
-	entries, err := s.ReadEntries(1, 3)
+	entries, err := s.ReadEntries(1, 3, 1<<20)
 	require.NoError(t, err)
 	require.Len(t, entries, 3)
 	require.True(t, s.WhileOpen(func() {}))
 
 	s.env.End(nil)
 
-	_, err = s.ReadEntries(1, 3)
+	_, err = s.ReadEntries(1, 3, 1<<20)
 	require.ErrorIs(t, err, raft.ErrStopped)
 	require.False(t, s.WhileOpen(func() { t.Error("the stores are used during the stop") }))
 	require.NoError(t, s.Close())
