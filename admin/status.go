@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
@@ -62,48 +63,34 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	if err := h.serviceReady(); err != nil {
 		return err
 	}
-	s := h.node.Status()
-	// Check for removal explicitly, because a removed member can still serve stale reads for a while.
-	if s.Removed {
-		return raft.ErrRemoved
-	}
-	// Check membership explicitly, because a member can serve stale reads before it has been added to the group.
-	if _, ok := s.Configuration.Peer(s.ID); !ok {
+	s, member := h.node.Status(), handle.Open(h.node)
+	// Check membership explicitly, because a member can keep up before it has been added to the group.
+	if _, ok := s.Configuration.Peer(s.ID); !ok && !s.Removed {
 		return errors.New("this member has not been added to its group yet")
+	}
+	maxLag := readyLag
+	switch isWitness := orWitness && s.Configuration.IsWitness(s.ID); {
+	case isWitness && s.Role == node.Leader:
+		return errors.New("the witness leads until a full voter is up to date")
+	case isWitness:
+		// A witness can't ask its leader for the commit index, so allow for rare heartbeats.
+		maxLag = max(maxLag, member.MaxLag())
+	default:
+		if err := member.CheckSound(); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
-	var err error
-	if orWitness && s.Configuration.IsWitness(s.ID) {
-		err = h.isCurrentWitness(ctx, &s)
-	} else {
-		_, err = h.node.Read(ctx, node.MaxStale(readyLag))
+	if err := member.AwaitKeepsUp(ctx, maxLag, readyTime); err != nil {
+		return err
 	}
-	// A member that has lost its log may not vote until it has caught up, so it is not ready. Check this last, because
+	// A member that has lost its log may not vote until it has caught up, so it is not ready. Check this afterwards, because
 	// the member only learns of the loss while it catches up.
-	if err == nil && slices.Contains(h.node.Status().NoVote, s.ID) {
+	if slices.Contains(h.node.Status().NoVote, s.ID) {
 		return errors.New("this member has lost its log, and has no vote until it is up to date")
 	}
-	return err
-}
-
-// isCurrentWitness returns nil if this witness has reached the leader's last announced commit index. Other members test
-// this with a read, but a witness serves no reads.
-func (h *handler) isCurrentWitness(ctx context.Context, s *node.Status) error {
-	switch {
-	case s.Role == node.Leader:
-		return errors.New("the witness leads until a full voter is up to date")
-	case time.Since(s.LeaderContact) > readyLag:
-		return raft.ErrNoLeader
-	}
-	for h.node.Status().Commit < s.LeaderCommit {
-		select {
-		case <-time.After(readyTime / 50):
-		case <-ctx.Done():
-			return errors.New("the witness has not caught up yet")
-		}
-	}
-	return nil
+	return member.AwaitState(ctx)
 }
 
 func (h *handler) status(w http.ResponseWriter, r *http.Request) {

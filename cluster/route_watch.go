@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -77,6 +78,10 @@ func (c *Cluster) awaitChange(
 	ctx context.Context, n *node.Node, changed <-chan struct{}, call *groupCall,
 ) error {
 	for !call.await || n.Status().Applied < call.read.AtLeast {
+		if !handle.Open(n).KeepsUp() {
+			return call.refuse(fmt.Errorf("%w: the replica on process %s does not keep up with its group", raft.ErrNoLeader,
+				c.hostOpts.ID))
+		}
 		select {
 		case <-changed:
 			return nil

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/engine/replica"
@@ -137,8 +136,9 @@ type HostHealth struct {
 	// Spare is how many more voter failures every group led by this Host can survive, or -1 if it leads none. See
 	// [Health].Spare.
 	Spare int
-	// Ready is meant for readiness probes. It is set if the Host is running, and at least half of its replicas are up
-	// to date. If it required all replicas, one broken group would make a load balancer drop every process.
+	// Ready is meant for readiness probes. It is set if the Host is running, and at least half of its replicas have
+	// applied every write that was acknowledged more than five election timeouts ago. If it required all replicas, one
+	// broken group would make a load balancer drop every process.
 	Ready bool
 	// Groups counts the groups in each state. Every state is in the map, even if its count is 0.
 	Groups map[GroupState]int
@@ -171,22 +171,16 @@ func (f HostFinding) String() string {
 // Health returns the health of the Host's groups. Like [Host.Status], it does not wake quiescent groups, and its cost
 // grows with the number of groups.
 func (h *Host) Health() HostHealth {
-	runs := h.runtime.Runs()
-	out := HostHealth{CanCommit: runs, Spare: -1, Groups: map[GroupState]int{}}
+	out := HostHealth{CanCommit: h.runtime.Runs(), Ready: h.runtime.KeepsUp(), Spare: -1, Groups: map[GroupState]int{}}
 	for _, state := range health.States {
 		out.Groups[GroupState(state)] = 0
 	}
 	var problems, warnings health.Tally
 	unstarted := Health{Problems: []Finding{Finding(health.NotStarted(h.opts.ID))}}
-	all, fresh := 0, 0
 	for g, r := range h.runtime.Every() {
 		n, v := nodeOf(r), unstarted
-		all++
 		if n != nil {
 			v = n.Health()
-			if n.isFresh(&v) {
-				fresh++
-			}
 		}
 		out.count(&v)
 		for _, f := range v.Problems {
@@ -196,7 +190,6 @@ func (h *Host) Health() HostHealth {
 			warnings.Add(g, health.Finding(f))
 		}
 	}
-	out.Ready = runs && 2*fresh >= all-out.Groups[GroupRemoved]
 	out.Problems, out.Warnings = hostFindings(&problems), hostFindings(&warnings)
 	return out
 }
@@ -214,26 +207,6 @@ func (h *HostHealth) count(v *Health) {
 	if v.Leads && (h.Spare < 0 || v.Spare < h.Spare) {
 		h.Spare = v.Spare
 	}
-}
-
-// staleKinds are the kinds of problem that mean that a member's state is outdated or wrong.
-var staleKinds = []string{
-	health.Failed, health.Stopped, health.Removed, health.LacksState, health.Stalled, health.Behind,
-	health.Diverged,
-}
-
-// isFresh reports whether the member keeps up with its group, or has lost its leader only a moment ago. A linearizable
-// read would be more reliable, but would wake a quiescent group.
-func (n *Node) isFresh(v *Health) bool {
-	s, id := n.replica.Status(), n.opts.ID
-	stale := func(f Finding) bool { return f.Member == id && slices.Contains(staleKinds, f.Kind) }
-	if slices.ContainsFunc(v.Problems, stale) {
-		return false
-	}
-	if s.View.Leader.ID == "" {
-		return !s.LeaderContact.IsZero() && s.NoLeaderFor < health.Patience*n.replica.ElectionTimeout()
-	}
-	return s.View.Seen.Apply.CaughtUp || s.Applied >= max(s.LeaderCommit, s.Last)
 }
 
 func hostFindings(t *health.Tally) (out []HostFinding) {

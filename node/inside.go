@@ -72,6 +72,22 @@ func (i *nodeInside) CheckSound() error {
 	return nil
 }
 
+// MaxLag is [replica.Replica.MaxLag].
+func (i *nodeInside) MaxLag() time.Duration { return i.replica.MaxLag() }
+
+// KeepsUp reports whether the member passes [replica.Replica.CheckKeepsUp] with [nodeInside.MaxLag].
+func (i *nodeInside) KeepsUp() bool { return i.replica.CheckKeepsUp(i.MaxLag()) == nil }
+
+// AwaitKeepsUp is [replica.Replica.AwaitKeepsUp].
+func (i *nodeInside) AwaitKeepsUp(ctx context.Context, maxLag, patience time.Duration) error {
+	return i.replica.AwaitKeepsUp(ctx, maxLag, patience)
+}
+
+// AwaitState waits while a restore tries its backup on the state machine, which blocks all reads.
+func (i *nodeInside) AwaitState(ctx context.Context) error {
+	return i.replica.Snapshotter().AwaitState(ctx)
+}
+
 // AwaitConfiguration is a linearizable read for a caller that only looks at the member's status afterwards. So it also works if
 // the member's state has diverged.
 func (i *nodeInside) AwaitConfiguration(ctx context.Context) error {
@@ -126,6 +142,9 @@ func (i *hostInside) SetMinVotersToUpgrade(voters int) { i.runtime.SetMinVotersT
 
 // SeemsDown reports whether a peer sends no heartbeats, or says that it is stalled.
 func (i *hostInside) SeemsDown(peer raft.PeerID) bool { return i.runtime.SeemsDown(peer) }
+
+// KeepsUp is [replica.Host.KeepsUp].
+func (i *hostInside) KeepsUp() bool { return i.runtime.KeepsUp() }
 
 // Calls returns what logs and traces the calls of the Host's groups.
 func (i *hostInside) Calls() *calltime.Reporter { return i.runtime.Calls() }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/node"
-	"github.com/jraft-go/jraft/raft"
 )
 
 // A load balancer sends no new connection to an unready member, but leaves the open ones alone. So the member itself
@@ -23,6 +23,10 @@ const (
 	// unreadyAfter is how many checks in a row must fail. One is not enough, because a short stall would then make all
 	// clients reconnect at once.
 	unreadyAfter = 2
+	// behindLag is how far a member may be behind before it asks clients to prefer others. That costs them little, so it happens
+	// well before the member is unready. The member gets behindPatience to catch up.
+	behindLag      = 2 * time.Second
+	behindPatience = 100 * time.Millisecond
 )
 
 var errUnready = errors.New("this member is not ready, so it may be missing events")
@@ -32,7 +36,7 @@ type readiness struct {
 	// check is the check behind /raft/readyz. It is nil until the admin routes are mounted.
 	check   atomic.Pointer[bridge.ReadinessCheck]
 	failing atomic.Bool
-	// lagging is true if the member has not applied all that was committed at the previous check.
+	// lagging is true if the backend did not keep up at the last check.
 	lagging atomic.Bool
 	// members is the latest list of members, which each check refreshes. It is nil without Config.ListMembers.
 	members atomic.Pointer[string]
@@ -62,17 +66,13 @@ func (s *Server) shedsClients(ctx context.Context, b Backend) bool {
 // watchReadiness calls [Server.shedsClients] until ctx ends. While the answer is yes, the server keeps no connection
 // alive, and ends its feeds after each check.
 func (s *Server) watchReadiness(ctx context.Context, b Backend) {
-	if n, ok := b.(*node.Node); ok {
-		var watching sync.WaitGroup
-		defer watching.Wait()
-		watching.Go(func() { s.readiness.watchLag(ctx, n) })
-	}
 	for failures := 0; ; {
 		select {
 		case <-time.After(readinessPause):
 		case <-ctx.Done():
 			return
 		}
+		s.readiness.lagging.Store(!keepsUp(ctx, b))
 		failures++
 		if !s.shedsClients(ctx, b) {
 			failures = 0
@@ -93,20 +93,18 @@ func (s *Server) watchReadiness(ctx context.Context, b Backend) {
 	}
 }
 
-// watchLag updates r.lagging until ctx ends. It has its own timer, because the check of readiness blocks on a member that
-// lags, and a longer interval would hide the lag.
-func (r *readiness) watchLag(ctx context.Context, n *node.Node) {
-	var committed raft.Index
-	for {
-		select {
-		case <-time.After(readinessPause):
-		case <-ctx.Done():
-			return
-		}
-		status := n.Status()
-		r.lagging.Store(status.Applied < committed)
-		committed = status.LeaderCommit
+// keepsUp reports whether a member keeps up with its group, or a process with most of its groups. The answer is yes for a
+// backend of the program's own, of which only readiness is known.
+func keepsUp(ctx context.Context, b Backend) bool {
+	switch b := b.(type) {
+	case *node.Node:
+		return handle.Open(b).AwaitKeepsUp(ctx, behindLag, behindPatience) == nil
+	case *node.Host:
+		return handle.Open(b).KeepsUp()
+	case clusterhealth.Holder:
+		return handle.Open(clusterhealth.Unwrap(b).Host()).KeepsUp()
 	}
+	return true
 }
 
 // closeIfUnready makes a response close its connection, unless the member is ready. Over HTTP/2, net/http sends GOAWAY

@@ -158,40 +158,45 @@ func (a *actor) workWarnings() (all []bridge.Warning) {
 	return all
 }
 
-// These timeouts are in units of the election timeout. Their sum bounds how long [QueryOf.Watch] and [FeedOf.Follow]
-// take to notice that their member is cut off from its group.
+// These timeouts are in units of the election timeout. Their sum is about how long [QueryOf.Watch] and [FeedOf.Follow]
+// take to notice that their member does not keep up with its group.
 const (
 	// quietTimeouts is how many election timeouts a reader waits for a state change before checking whether the member
-	// is cut off.
+	// keeps up. It is also how far the member may then be behind.
 	quietTimeouts = 3
 	// contactTimeouts is how many election timeouts a member may take to confirm that it is in contact with its group.
 	// That leaves time for one or two elections.
 	contactTimeouts = 5
 )
 
-// quiet returns how long a reader waits for a state change before checking whether the member is cut off.
+// quiet returns how long a reader waits for a state change before checking whether the member keeps up.
 func (a *actor) quiet() time.Duration { return quietTimeouts * a.member.ElectionTimeout() }
 
-// checkContact returns an error if the member is cut off, can't catch up, or has diverged. It does not wake an idle group.
-func (a *actor) checkContact(ctx context.Context) error {
-	if s := a.member.Node().Status(); s.Sleeping && s.Applied >= s.LeaderCommit {
-		return a.member.checkSound()
+// awaitKeepsUp returns an error if a watch or a feed must end, because its member does not keep up with the group. It returns
+// nil once ctx has ended or the member has stopped, because the caller's next read reports that.
+func (a *actor) awaitKeepsUp(ctx context.Context) error {
+	err := handle.Open(a.member.Node()).AwaitKeepsUp(ctx, a.quiet(), contactTimeouts*a.member.ElectionTimeout())
+	if err == nil || ctx.Err() != nil || a.member.Life().Err() != nil {
+		return nil
 	}
-	return a.catchUp(ctx, node.MaxStale(a.quiet()))
+	return a.missesChanges(err)
 }
 
 // catchUp waits until this member's state is up to date. It gives up after a few election timeouts.
-func (a *actor) catchUp(ctx context.Context, opts ...node.ReadOption) error {
+func (a *actor) catchUp(ctx context.Context) error {
 	patience := contactTimeouts * a.member.ElectionTimeout()
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, err := a.member.Node().Read(limited, opts...)
+	_, err := a.member.Node().Read(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		return &raft.Error{Op: querying.name, Group: a.member.Group(), Outcome: raft.NotAppended,
-			Err: fmt.Errorf("%w: this member could not catch up with its group for %v, so it may be "+
-				"missing changes; continue on another member", raft.ErrNoLeader, patience)}
+		return a.missesChanges(fmt.Errorf("%w: this member could not catch up with its group for %v", raft.ErrNoLeader, patience))
 	}
 	return err
+}
+
+func (a *actor) missesChanges(cause error) error {
+	return &raft.Error{Op: querying.name, Group: a.member.Group(), Outcome: raft.NotAppended,
+		Err: fmt.Errorf("%w; it may be missing changes, so continue on another member", cause)}
 }
 
 // NextChange implements bridge.Machine.

@@ -128,8 +128,8 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 // append other keys, and does not keep the group from quiescing.
 //
 // An error ends the iteration. [ErrCursor] means that events would be missing. After any other error, call Follow on
-// another member with the last cursor. For example, Follow fails if the member has been cut off for about ten election
-// timeouts.
+// another member with the last cursor. For example, Follow fails if the member has been cut off or behind for about ten
+// election timeouts.
 func (f *FeedOf[T]) Follow(
 	ctx context.Context, to Target, prefix string, after Cursor,
 ) iter.Seq2[Batch[T], error] {

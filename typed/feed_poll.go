@@ -126,12 +126,9 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 		case waiting == nil:
 			return newAnswer(exportEvents(events), at, history), nil
 		default:
-			var news bool
-			at, news = a.await(ctx, readers, waiting)
-			if !news {
-				// The check may wait until the member has caught up, so read once more.
-				err, p.Wait = a.checkContact(ctx), false
-			}
+			// Read once more even without news, because the check may wait until the member has caught up.
+			at, p.Wait = a.await(ctx, readers, waiting)
+			err = a.awaitKeepsUp(ctx)
 		}
 		if err != nil {
 			return pollAnswer{}, err

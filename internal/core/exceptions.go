@@ -137,7 +137,7 @@ func (c *Core) contradicts(from raft.PeerID, b *message.AppendEntries) bool {
 // appendByException handles an AppendEntries to which the consistency check (§5.3) does not apply, and reports whether
 // b was one. Before that, it appends a gap that b continues; see index_skip.go.
 func (c *Core) appendByException(from raft.PeerID, b *message.AppendEntries) bool {
-	c.appendCommit = max(c.appendCommit, b.Commit)
+	c.uncappedCommit = max(c.uncappedCommit, b.Commit)
 	if c.hasFalseStart() {
 		return true // each heartbeat makes this member ask for a snapshot
 	}

@@ -454,7 +454,7 @@ func TestSleepingLeaderCorrectsAClockThatOnlyAReplyHasShown(t *testing.T) {
 	require.Equal(t, Never, leader.NextDeadline())
 }
 
-// The follower refuses a command that is committed only later, so no message tells it of a commit beyond its log.
+// The follower refuses a command that is committed only later, so only Heartbeat.Fresh tells it of a commit beyond its log.
 func TestFullFollowerThatLagsDoesNotSleep(t *testing.T) {
 	h := newHosts(t, nil)
 	leader, others := h.roles()
@@ -468,7 +468,8 @@ func TestFullFollowerThatLagsDoesNotSleep(t *testing.T) {
 	h.run(3 * testElection)
 	h.drop = func(*raft.Message) bool { return false }
 	h.run(60 * testElection)
-	require.Greater(t, leader.Status().Committed, full.Status().LeaderCommit)
+	require.Greater(t, leader.Status().Committed, full.Status().Last.Index)
+	require.Equal(t, leader.Status().Committed, full.Status().LeaderCommit)
 	require.False(t, full.Asleep())
 
 	h.turn(full).Room(h.now, 1<<30)

@@ -202,7 +202,7 @@ func (c *Core) Status() Status {
 		Refused: c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
 		DiskFull: c.room.full(), Backlogged: c.room.backlogged,
 		LeaderHeardAt: c.detector.heardAt,
-		LeaderCommit:  max(c.log.Commit(), c.leaderCommit, c.appendCommit),
+		LeaderCommit:  c.announcedCommit(),
 		Asleep:        c.Asleep(), LeaderLive: c.follows() && c.detector.hostLive,
 		GivenUp: c.log.GivenUp(), RecoveredWithout: c.leftOutBy(), Witness: c.witnessLog(),
 		Droppable: c.keeper.Compactable(), Checkpoint: c.keeper.Checkpoint(&c.log), WitnessRoom: c.witnessRoom(),

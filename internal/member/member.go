@@ -20,11 +20,12 @@ import (
 //
 // A Member retains neither inputs nor output, so one goroutine can run many members with a single output buffer.
 type Member[C Proposer] struct {
-	// The fields Readable, Applied and Awaits may be used from any goroutine. All other fields belong to the goroutine
-	// that runs the member's event loop.
-	Readable Readable
-	Applied  Applied
-	Awaits   Awaits
+	// The fields Readable, Applied, Awaits and Staleness may be used from any goroutine. All other fields belong to the
+	// goroutine that runs the member's event loop.
+	Readable  Readable
+	Applied   Applied
+	Awaits    Awaits
+	Staleness Staleness
 
 	id    raft.PeerID
 	host  Host

@@ -21,7 +21,7 @@ var omissions = []omission{
 	{why: "it is an output, or is only reported", fields: []string{
 		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
 		"core.extensions.lastReadable", "core.extensions.observer", "core.extensions.refused",
-		"core.extensions.refusals", "core.roleState.appendCommit", "core.follower.seen",
+		"core.extensions.refusals", "core.roleState.uncappedCommit", "core.follower.seen",
 		"core.roleState.toldRoom", "message.Heartbeat.WitnessRoom",
 	}},
 	{why: "instants and the numbers of writes count from it", fields: []string{

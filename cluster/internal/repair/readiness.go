@@ -26,7 +26,9 @@ const (
 	Lacking Condition = iota // the replica is not stored, or has no vote
 	// Broken means that the replica is unusable, for example because it has failed or stalled, or its disk is full.
 	Broken
-	Leaderless // without a leader for longer than an election takes
+	// Isolated means that the replica has been without a leader, or without the entries that it lacks, for longer than an
+	// election takes.
+	Isolated
 	Working
 )
 

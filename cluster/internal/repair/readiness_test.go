@@ -79,7 +79,7 @@ func (f *fleet) seenBy(self raft.PeerID) (Own, Answers) {
 			} else {
 				view.Leader = f.leader(g)
 				if view.Leader == "" && c == Working {
-					c = Leaderless
+					c = Isolated
 				}
 			}
 			if id == self {
