@@ -34,6 +34,12 @@ type ticket struct{ Serials []uint64 }
 // errDeclined is wrapped by some results, and errUnused by none.
 var errDeclined, errUnused = errors.New("declined"), errors.New("unused")
 
+// refusal is a sample error that wraps errDeclined. Once a caller has changed reads, retries get its stored form.
+type refusal struct{ serial, reads uint64 }
+
+func (e *refusal) Error() string { return fmt.Sprint("command ", e.serial, ": ", errDeclined) }
+func (e *refusal) Unwrap() error { return errDeclined }
+
 // handle is a sample command result that gob can't encode, so a client session can cache it only in memory.
 type handle struct{ serial uint64 }
 
@@ -80,7 +86,7 @@ func (r Results) Of(serial uint64) any {
 	case 12:
 		return ticket{[]uint64{serial}}
 	case 13:
-		return fmt.Errorf("command %d: %w", serial, errDeclined)
+		return &refusal{serial: serial}
 	}
 	return serial
 }
@@ -107,8 +113,11 @@ func (r Results) right(serial uint64, got any) bool {
 // spoil modifies a command's result in place, to test that a retry never returns the modified value. Call it only while
 // no other caller shares the result.
 func spoil(result any) {
-	if v, ok := result.(*handle); ok {
+	switch v := result.(type) {
+	case *handle:
 		v.serial++
+	case *refusal:
+		v.reads++
 	}
 }
 
