@@ -21,6 +21,7 @@ import (
 	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/net/sockets"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
@@ -41,8 +42,10 @@ const (
 
 var (
 	errStarting = errors.New("the member does not run yet")
-	errDraining = errors.New("the process is shutting down")
-	errWitness  = errors.New("this member is a witness, which has no state and serves no clients")
+	// errNoRoutesYet goes to any client, so it names no address, unlike the status.
+	errNoRoutesYet = fmt.Errorf("%w; if that lasts, see its log: a new group needs raftctl bootstrap, and an old member its volume", errStarting)
+	errDraining    = errors.New("the process is shutting down")
+	errWitness     = errors.New("this member is a witness, which has no state and serves no clients")
 )
 
 // Backend is what a [Server] serves, such as a *node.Node or a *node.Host.
@@ -122,7 +125,7 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 		s.http.Protocols = nil
 		serve = func(l net.Listener) error { return s.http.ServeTLS(l, "", "") }
 	}
-	if s.listener, err = net.Listen("tcp", c.httpAddr()); err != nil {
+	if s.listener, err = sockets.Listen("tcp", c.httpAddr()); err != nil {
 		return nil, fmt.Errorf("service: --http: %w", err)
 	}
 	_, port, _ := net.SplitHostPort(s.listener.Addr().String())
@@ -236,7 +239,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 	}
 	h := s.routes.Load()
 	if h == nil {
-		fail(w, errStarting)
+		fail(w, errNoRoutesYet)
 		return
 	}
 	ends := &streamEnds{request: r.Context(), server: s.streams, readiness: &s.readiness, response: w,

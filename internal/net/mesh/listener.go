@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/net/sockets"
 )
 
 // openListener returns the application's listener, or opens a port.
@@ -17,7 +18,7 @@ func (o *Options) openListener(addr string) (net.Listener, error) {
 		}
 		return &closableListener{Listener: o.listener, closed: make(chan struct{})}, nil
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := sockets.Listen("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
