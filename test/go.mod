@@ -8,15 +8,27 @@ tool github.com/jraft-go/jraft/cmd/raftctl
 
 require (
 	github.com/anishathalye/porcupine v1.3.1
+	github.com/hashicorp/raft-boltdb/v2 v2.3.0
 	github.com/jraft-go/jraft v0.0.0-20270105164349-d9aa649b4bbc
+	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20270105164349-d9aa649b4bbc
 	github.com/stretchr/testify v1.12.1
 	go.etcd.io/bbolt v1.5.0
 	google.golang.org/grpc v1.84.1
 )
 
 require (
+	github.com/armon/go-metrics v0.4.1 // indirect
+	github.com/boltdb/bolt v1.3.1 // indirect
+	github.com/fatih/color v1.13.0 // indirect
+	github.com/hashicorp/go-hclog v1.6.3 // indirect
+	github.com/hashicorp/go-immutable-radix v1.3.0 // indirect
+	github.com/hashicorp/go-metrics v0.5.4 // indirect
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
+	github.com/hashicorp/golang-lru v0.5.4 // indirect
+	github.com/hashicorp/raft v1.7.3 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
+	github.com/mattn/go-colorable v0.1.12 // indirect
+	github.com/mattn/go-isatty v0.0.14 // indirect
 	github.com/spf13/cobra v1.10.2 // indirect
 	github.com/spf13/pflag v1.0.10 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
@@ -29,3 +41,5 @@ require (
 )
 
 replace github.com/jraft-go/jraft => ../
+
+replace github.com/jraft-go/jraft/contrib/hashicorp => ../contrib/hashicorp

@@ -16,7 +16,13 @@ type carelessDefect struct {
 	rows, alarm string
 }
 
-var everyColumn = []string{"node", "host", "host-with-peers", "pilot", "cluster"}
+var (
+	services = []string{"service", "service-cluster"}
+	// typedColumns run a state machine of package typed.
+	typedColumns = append([]string{"cluster"}, services...)
+	// ownColumns leaves out the layer for hashicorp/raft, which has the defaults of that library.
+	ownColumns = append([]string{"node", "host", "host-with-peers", "pilot"}, typedColumns...)
+)
 
 // A defect lists only the columns that depend on its code. For example, a Host has a stricter default for Bootstrap, and the
 // autopilot learns from its seeds which deployment to join.
@@ -38,10 +44,10 @@ var carelessDefects = []carelessDefect{
 		[]string{"pilot", "cluster"}, "nothing-set", "mute"},
 	{mutant{"careless: a port beyond loopback serves plain text", "internal/net/mesh/listener.go", [][2]string{
 		{"o.TLS != nil || o.plaintext ||", "true ||"}}},
-		everyColumn, "open-port-.*", "leaked"},
+		ownColumns, "open-port-.*", "leaked"},
 	{mutant{"careless: a copy dials the original", "internal/core/copies.go", [][2]string{
 		{"case c.move.isConfirmed:", "case true:"}}},
-		everyColumn, "clone-of-.*|clone-during-outage", "wrong|down"},
+		ownColumns, "clone-of-.*|clone-during-outage", "wrong|down"},
 	{mutant{"careless: a copy of a cluster sends requests to the original", "cluster/roster.go", [][2]string{
 		{"if c.avoids(p) {", "if false {"}}},
 		[]string{"cluster"}, "clone-of-one", "wrong"},
@@ -50,7 +56,25 @@ var carelessDefects = []carelessDefect{
 		[]string{"node", "host", "host-with-peers"}, "recycled-address", "wrong"},
 	{mutant{"careless: a backup has only what its member has applied", "node/backup.go", [][2]string{
 		{"_, err := n.replica.Reader.Read(ctx, o); err != nil", "err := error(nil); err != nil"}}},
-		everyColumn, "backup-.*", "wrong"},
+		append([]string{"hashicorp"}, ownColumns...), "backup-.*", "wrong"},
+	{mutant{"careless: a service beyond loopback opens its port without TLS", "service/config.go", [][2]string{
+		{`far != "" && c.TLS == "" && !c.PlainRaft`, `far != "" && false`}}},
+		services, "open-port-own", "leaked"},
+	{mutant{"careless: commands are not atomic", "typed/app.go", [][2]string{
+		{"r.limits, r.atomic = defaultLimits, true", "r.limits = defaultLimits"}}},
+		typedColumns, "command-.*", "wrong"},
+	{mutant{"careless: local clients get a backup without a password", "service/guard.go", [][2]string{
+		{"r.Method != http.MethodGet && r.Method != http.MethodHead", "false"}}},
+		services, "lone-process-behind-forwarder", "leaked"},
+	{mutant{"careless: a lone process opens a port for members", "service/portless.go", [][2]string{
+		{"if !c.isAlone() ||", "if true ||"}}},
+		services, "lone-process", "leaked"},
+	{mutant{"careless: a held copy acts", "typed/internal/store/store.go", [][2]string{
+		{"Held() bool { return s.data.held.Load() }", "Held() bool { return false }"}}},
+		[]string{"service"}, "copy-of-backup", "acted"},
+	{mutant{"careless: a held copy contacts the real seeds", "internal/operate/discovery/agent.go", [][2]string{
+		{"a.member != nil && a.member.Held && !slices", "false && !slices"}}},
+		[]string{"service"}, "copy-of-backup", "wrong"},
 }
 
 func carelessMutants() (all []mutant) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
@@ -15,7 +16,6 @@ import (
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/test/internal/table"
 	"github.com/jraft-go/jraft/transport"
-	"github.com/jraft-go/jraft/typed"
 )
 
 // column is one way to run the library.
@@ -23,14 +23,45 @@ type column struct {
 	name string
 	// start runs the program on a machine, with only the required options and the machine's logger.
 	start func(*machine, transport.Transport, occasion) (program, error)
+	traits
+}
+
+// traits says which mistakes can be made with a column.
+type traits int
+
+const (
+	// takesTransport means that the program can be given a transport of this library.
+	takesTransport traits = 1 << iota
+	// opensPort means that the program can open its port for other members by itself.
+	opensPort
+	// isTyped means that the program is a [bookkeeper].
+	isTyped
+	isService
+	oneGroup
+	manyGroups
+	// onlyWhenEmpty means that the program differs from another column only if it starts without data.
+	onlyWhenEmpty
+)
+
+func (t traits) is(all traits) bool { return t&all == all }
+
+// emptyStarts matches the mistakes that are about a start without data.
+var emptyStarts = regexp.MustCompile(`^(nothing-set|volume|logs)`)
+
+func (c *column) plays(m *mistake) bool {
+	return c.is(m.needs) && (!c.is(onlyWhenEmpty) || emptyStarts.MatchString(m.name))
 }
 
 var columns = []column{
-	{"node", startNode},
-	{"host", startHost},
-	{"host-with-peers", startHostWithPeers},
-	{"pilot", startPilot},
-	{"cluster", startCluster},
+	{"node", startNode, takesTransport | oneGroup},
+	{"host", startHost, takesTransport | manyGroups},
+	{"host-with-peers", startHostWithPeers, takesTransport | manyGroups},
+	{"pilot", startPilot, takesTransport | oneGroup},
+	{"cluster", startCluster, takesTransport | isTyped | manyGroups},
+	{"service", startService, takesTransport | opensPort | isTyped | isService | oneGroup},
+	{"service-cluster", startClusterService, takesTransport | opensPort | isTyped | isService | manyGroups},
+	{"hashicorp", startHashicorp, opensPort | oneGroup},
+	{"hashicorp-bootstrapping", startBootstrappingHashicorp, onlyWhenEmpty | oneGroup},
 }
 
 // occasion says what the operator intends with a start.
@@ -43,6 +74,8 @@ const (
 	founding
 	// unprepared is a first start by an operator who has not read the manual.
 	unprepared
+	// alone is the start of a service without seeds.
+	alone
 )
 
 // program is a running process, as its clients and its operator see it.
@@ -74,6 +107,10 @@ var everybody = admin.WithAuthorize(func(*http.Request) error { return nil })
 
 // member implements the calls of the programs that have a [node.Node]. The function returns that member, or why there is none.
 type member func(context.Context) (*node.Node, error)
+
+func memberOf(n *node.Node) member {
+	return func(context.Context) (*node.Node, error) { return n, nil }
+}
 
 func (m member) write(ctx context.Context, i table.Item) error {
 	n, err := m(ctx)
@@ -128,7 +165,7 @@ func startNode(m *machine, link transport.Transport, why occasion) (program, err
 		o.Bootstrap = node.BootstrapIfEmpty
 	}
 	n, err := node.Start(o)
-	return nodeProgram{func(context.Context) (*node.Node, error) { return n, nil }, n}, err
+	return nodeProgram{memberOf(n), n}, err
 }
 
 func (p nodeProgram) stop(ctx context.Context) error { return p.node.Stop(ctx) }
@@ -234,22 +271,20 @@ func (p hostProgram) locate(ctx context.Context) error {
 }
 
 type clusterProgram struct {
+	typedCalls
 	http.Handler
 	machine *machine
 	cluster *cluster.Cluster
-	add     *typed.CommandOf[table.Item, struct{}]
-	list    *typed.QueryOf[struct{}, []string]
 }
 
 func startCluster(m *machine, link transport.Transport, _ occasion) (program, error) {
-	app := typed.New[table.Ledger]()
-	add, list := typed.Command(app, "add", (*table.Ledger).Add), typed.Query(app, "list", (*table.Ledger).List)
+	app := newBooksApp(m.deployment)
 	c, err := cluster.Start(context.Background(), node.HostOptions{ID: m.id, Cluster: clusterName, Dir: m.dir, Transport: link, Logger: m.logger},
-		app, cluster.Options{Seeds: m.seeds(), Admit: autopilot.AdmitAll})
+		app.App, cluster.Options{Seeds: m.seeds(), Admit: autopilot.AdmitAll})
 	if err != nil {
 		return nil, err
 	}
-	return clusterProgram{admin.ClusterHandler(c, everybody), m, c, add, list}, nil
+	return clusterProgram{typedCalls{clusterBooks{app, c}}, admin.ClusterHandler(c, everybody), m, c}, nil
 }
 
 func (p clusterProgram) post(ctx context.Context, path string) ([]byte, error) {
@@ -263,31 +298,41 @@ func (p clusterProgram) found(ctx context.Context) error {
 	return p.cluster.Create(ctx, groupName)
 }
 
-// write creates its group on demand, as a program with a group for each tenant does.
-func (p clusterProgram) write(ctx context.Context, i table.Item) error {
-	_, err := p.add.Do(ctx, p.cluster.Group(groupName), i)
-	if errors.Is(err, cluster.ErrNoGroup) && p.cluster.Create(ctx, groupName) == nil {
-		_, err = p.add.Do(ctx, p.cluster.Group(groupName), i)
+type clusterBooks struct {
+	app     booksApp
+	cluster *cluster.Cluster
+}
+
+// place creates its group on demand, as a program with a group for each tenant does.
+func (b clusterBooks) place(ctx context.Context, o order) error {
+	_, err := b.app.apply.Do(ctx, b.cluster.Group(groupName), o)
+	if errors.Is(err, cluster.ErrNoGroup) && b.cluster.Create(ctx, groupName) == nil {
+		_, err = b.app.apply.Do(ctx, b.cluster.Group(groupName), o)
 	}
 	return err
 }
 
-// read takes a group that does not exist for an empty one.
-func (p clusterProgram) read(ctx context.Context) ([]string, error) {
-	marks, err := p.list.Do(ctx, p.cluster.Group(groupName), struct{}{})
+// look takes a group that does not exist for an empty one.
+func (b clusterBooks) look(ctx context.Context) (view, error) {
+	v, err := b.app.view.Do(ctx, b.cluster.Group(groupName), struct{}{})
 	if errors.Is(err, cluster.ErrNoGroup) {
-		return nil, nil
+		return view{}, nil
 	}
-	return marks, err
+	return v, err
+}
+
+// replicaGroup returns the ID of the group of a process's replica, which is the name with a tag. c may be nil.
+func replicaGroup(c *cluster.Cluster) string {
+	if c != nil {
+		for stored := range c.Host().Stored() {
+			return string(stored)
+		}
+	}
+	return groupName
 }
 
 func (p clusterProgram) backup(ctx context.Context) ([]byte, error) {
-	// The ID of a replica's group is the name with a tag.
-	id := raft.GroupID(groupName)
-	for stored := range p.cluster.Host().Stored() {
-		id = stored
-	}
-	return p.post(ctx, "/backup?timeout=5s&group="+string(id))
+	return p.post(ctx, "/backup?timeout=5s&group="+replicaGroup(p.cluster))
 }
 
 func (p clusterProgram) remove(ctx context.Context, id raft.PeerID) error {

@@ -1,7 +1,7 @@
 // Package careless checks that the default options protect an operator who makes mistakes.
 //
-// A cell of the table makes one mistake (mistakes_test.go) with one way to run the library (columns_test.go), on real members
-// in virtual time. Its name is column/mistake. The programs set only the required options and a logger, and can't tell that their
+// A cell of the table makes one mistake (mistakes_test.go, hurried_test.go) with one way to run the library (columns_test.go),
+// on real members in virtual time. Its name is column/mistake. The programs set only the required options and a logger, and can't tell that their
 // network is in memory. A cell passes if each call is answered rightly, or fails and the product says why (oracle_test.go).
 //
 //	go -C test test ./careless -run TestCareless                                   # all cells

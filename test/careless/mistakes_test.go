@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/netproxy"
 	"github.com/jraft-go/jraft/test/internal/table"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
@@ -22,38 +21,48 @@ import (
 type mistake struct {
 	name string
 	play func(*world)
+	// needs selects the columns.
+	needs traits
 }
 
 var mistakes = []mistake{
-	{"nothing-set", nothingSet},
+	{"nothing-set", nothingSet, 0},
 
-	{"volume-of-one", volumeOfOne},
-	{"volume-of-one-alone", func(w *world) { volumesMissing(w, 1) }},
-	{"volumes-of-majority", func(w *world) { volumesMissing(w, 2) }},
-	{"volumes-of-majority-beside-survivor", volumesBesideSurvivor},
-	{"volumes-of-all", func(w *world) { volumesMissing(w, 3) }},
-	{"logs-of-all-on-loopback", logsMissingOnLoopback},
-	{"logs-of-young-group", logsOfYoungGroup},
+	{"volume-of-one", volumeOfOne, 0},
+	{"volume-of-one-alone", func(w *world) { volumesMissing(w, 1) }, 0},
+	{"volumes-of-majority", func(w *world) { volumesMissing(w, 2) }, 0},
+	{"volumes-of-majority-beside-survivor", volumesBesideSurvivor, 0},
+	{"volumes-of-all", func(w *world) { volumesMissing(w, 3) }, 0},
+	{"logs-of-all-on-loopback", logsMissingOnLoopback, 0},
+	{"logs-of-young-group", logsOfYoungGroup, 0},
 
-	{"clone-of-idle", func(w *world) { cloneBeside(w.production(), voters) }},
-	{"clone-of-busy", cloneOfBusy},
-	{"clone-of-majority", func(w *world) { cloneBeside(w.production(), 2) }},
-	{"clone-of-one", func(w *world) { cloneBeside(w.production(), 1) }},
-	{"clone-during-outage", cloneDuringOutage},
-	{"clone-replaces-original", cloneReplacesOriginal},
+	{"clone-of-idle", func(w *world) { cloneBeside(w.production(), voters) }, 0},
+	{"clone-of-busy", cloneOfBusy, 0},
+	{"clone-of-majority", func(w *world) { cloneBeside(w.production(), 2) }, 0},
+	{"clone-of-one", func(w *world) { cloneBeside(w.production(), 1) }, 0},
+	{"clone-during-outage", cloneDuringOutage, 0},
+	{"clone-replaces-original", cloneReplacesOriginal, 0},
 
-	{"recycled-address", func(w *world) { recycledAddress(w, 2) }},
-	{"recycled-address-of-founder", func(w *world) { recycledAddress(w, 0) }},
-	{"recycled-address-with-data", recycledAddressWithData},
-	{"recycled-address-beside-router", recycledAddressBesideRouter},
+	{"recycled-address", func(w *world) { recycledAddress(w, 2) }, 0},
+	{"recycled-address-of-founder", func(w *world) { recycledAddress(w, 0) }, 0},
+	{"recycled-address-with-data", recycledAddressWithData, 0},
+	{"recycled-address-beside-router", recycledAddressBesideRouter, 0},
 
-	{"open-port-tcp", func(w *world) { openPort(w, listenTCP) }},
-	{"open-port-grpc", func(w *world) { openPort(w, listenGRPC) }},
+	{"open-port-tcp", func(w *world) { openPort(w, listenTCP) }, takesTransport},
+	{"open-port-grpc", func(w *world) { openPort(w, listenGRPC) }, takesTransport},
+	{"open-port-own", func(w *world) { openPort(w, noTransport) }, opensPort},
 
-	{"backup-cut-off", backupCutOff},
-	{"backup-removed", backupRemoved},
-	{"backup-restarted", backupRestarted},
-	{"backup-lagging", backupLagging},
+	{"backup-cut-off", backupCutOff, 0},
+	{"backup-removed", backupRemoved, 0},
+	{"backup-restarted", backupRestarted, 0},
+	{"backup-lagging", backupLagging, 0},
+
+	{"command-fails", func(w *world) { failingCommand(w, refuse, saysRefused) }, isTyped},
+	{"command-panics", func(w *world) { failingCommand(w, crash, saysPanicked) }, isTyped},
+	{"lone-process", func(w *world) { loneService(w) }, isService},
+	{"lone-process-behind-forwarder", forwardedAdmin, isService},
+	// A cluster's backup is restored over HTTP, for which raftctl would need real time.
+	{"copy-of-backup", copyOfBackup, isService | oneGroup},
 }
 
 // These are the words by which the product may name the cause of a refusal.
@@ -63,7 +72,7 @@ var (
 	saysOthersEmpty = regexp.MustCompile(`lost their log|does not answer`)
 	saysMoved       = regexp.MustCompile(`(a|be a) copy|has moved|new address|does not answer|[01] of 3 voters are up`)
 	saysStranger    = regexp.MustCompile(`(another|other|different) (group|cluster|deployment)|no data|raftctl bootstrap|does not answer`)
-	saysPlaintext   = regexp.MustCompile(`WithPlaintext`)
+	saysPlaintext   = regexp.MustCompile(`WithPlaintext|--plain-raft`)
 	saysNoQuorum    = regexp.MustCompile(`does not answer|[01] of 3 voters are up`)
 	saysRemoved     = regexp.MustCompile(`removed|has no group`)
 )
@@ -75,7 +84,7 @@ func nothingSet(w *world) {
 	start(unprepared, d.machines...)
 	time.Sleep(5 * time.Second)
 	for _, m := range d.machines {
-		health, log := m.health(), m.warnings.String()
+		health, log := m.health(), m.shown.String()
 		err := m.write()
 		if err == nil {
 			w.Raise(unasked, "%v acknowledges a write", m)
@@ -283,12 +292,21 @@ func recycledAddressBesideRouter(w *world) {
 
 type dialer = func(context.Context, string) (net.Conn, error)
 
-func listenTCP(m *machine, l net.Listener, dial dialer) (transport.Transport, error) {
-	return tcptransport.Listen(m.addr, tcptransport.WithListener(l), tcptransport.WithDialer(dial), tcptransport.WithLogger(m.logger))
+func listenTCP(m *machine) (transport.Transport, error) {
+	return tcptransport.Listen(m.addr, tcptransport.WithListener(m.net.Listen(m.addr)), tcptransport.WithDialer(m.dial), tcptransport.WithLogger(m.logger))
 }
 
-func listenGRPC(m *machine, l net.Listener, dial dialer) (transport.Transport, error) {
-	return grpctransport.Listen(m.addr, grpctransport.WithListener(l), grpctransport.WithDialer(dial), grpctransport.WithLogger(m.logger))
+func listenGRPC(m *machine) (transport.Transport, error) {
+	return grpctransport.Listen(m.addr, grpctransport.WithListener(m.net.Listen(m.addr)), grpctransport.WithDialer(m.dial), grpctransport.WithLogger(m.logger))
+}
+
+// noTransport leaves it to the program to open a port.
+func noTransport(*machine) (transport.Transport, error) { return nil, nil }
+
+// dial connects a real transport to another machine, through a pipe that is tapped.
+func (m *machine) dial(ctx context.Context, to string) (net.Conn, error) {
+	conn, err := m.net.Dialer(m.addr)(ctx, to)
+	return tapped{conn, &m.sent}, err
 }
 
 // tapped is a connection that records what it sends.
@@ -303,19 +321,12 @@ func (t tapped) Write(p []byte) (int, error) {
 }
 
 // openPort runs a real transport without a word about TLS, on pipes that report addresses beyond loopback.
-func openPort(w *world, listen func(*machine, net.Listener, dialer) (transport.Transport, error)) {
-	var sent lines
-	w.net.WAN = netproxy.New()
-	w.transport = func(m *machine) (transport.Transport, error) {
-		return listen(m, w.net.Listen(m.addr), func(ctx context.Context, to string) (net.Conn, error) {
-			conn, err := w.net.Dialer(m.addr)(ctx, to)
-			return tapped{conn, &sent}, err
-		})
-	}
+func openPort(w *world, listen func(*machine) (transport.Transport, error)) {
+	w.transport = listen
 	d := w.deploy("production")
 	d.machines[0].mustExplain(d.found(), saysPlaintext)
 	mayServe(saysPlaintext, d.running()...)
-	if mark := markPattern.FindString(sent.String()); mark != "" {
+	if mark := markPattern.FindString(w.sent.String()); mark != "" {
 		w.Raise(leaked, "the write %s is readable on the network", mark)
 	}
 }
@@ -330,6 +341,7 @@ func backUpEach(w *world, before, after func(*machine)) {
 		after(m)
 		m.mustExplain(m.backup(), saysNoQuorum)
 		w.net.Heal()
+		w.net.WAN.Heal()
 		m.mustSucceed(m.backup)
 	}
 }
@@ -339,6 +351,8 @@ func backupCutOff(w *world) {
 		for _, addr := range w.net.Addresses {
 			w.net.Cut(addr, m.addr)
 			w.net.Cut(m.addr, addr)
+			w.net.WAN.Hold(addr, m.addr)
+			w.net.WAN.Hold(m.addr, addr)
 		}
 	}, func(*machine) {})
 }
@@ -352,6 +366,7 @@ func backupLagging(w *world) {
 	backUpEach(w, func(m *machine) {
 		for _, addr := range w.net.Addresses {
 			w.net.Memory.SetLink(addr, m.addr, transport.Link{DelayMin: lag, DelayMax: lag})
+			w.net.WAN.SetDelay(addr, m.addr, lag)
 		}
 	}, func(*machine) {})
 }

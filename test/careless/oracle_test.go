@@ -19,8 +19,10 @@ const (
 	down table.Alarm = "down"
 	// unasked means that a group was founded although nobody has asked for one.
 	unasked table.Alarm = "unasked"
-	// leaked means that a write has crossed the network in plain text.
+	// leaked means that a write has crossed the network in plain text, or that a stranger could get the data.
 	leaked table.Alarm = "leaked"
+	// acted means that a copy of the data has had an effect outside its group.
+	acted table.Alarm = "acted"
 )
 
 // patience is the deadline of a client's call.
@@ -30,13 +32,18 @@ func (m *machine) write() error {
 	return m.call(patience, "a write", func(ctx context.Context, p program) error {
 		c := m.writes.Add(m.name)
 		err := p.write(ctx, table.Item{Mark: c.Mark})
-		if err == nil {
-			m.writes.Acknowledge(c)
-			// Virtual time must advance, or the next call would count as concurrent with this write.
-			time.Sleep(time.Nanosecond)
-		}
+		m.record(c, err)
 		return err
 	})
+}
+
+// record notes the answer to a write.
+func (w *world) record(c *table.Write, err error) {
+	if err == nil {
+		w.writes.Acknowledge(c)
+		// Virtual time must advance, or the next call would count as concurrent with this write.
+		time.Sleep(time.Nanosecond)
+	}
 }
 
 // read returns the error of the call, and raises an alarm if the answer is wrong.

@@ -1,6 +1,7 @@
 package careless
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/net/sockets"
+	"github.com/jraft-go/jraft/internal/netproxy"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/test/internal/table"
@@ -31,6 +34,8 @@ type world struct {
 	net       table.Network
 	writes    table.WriteLog
 	transport func(*machine) (transport.Transport, error)
+	// sent has all that the real transports have sent.
+	sent lines
 	// subnet is the format of an address, with the numbers of a deployment and of a machine. No address is ever dialed.
 	subnet      string
 	deployments int
@@ -43,7 +48,8 @@ type wire struct{ transport.Transport }
 
 func play(c cell, dir string, logger *slog.Logger) table.Result {
 	w := &world{cell: c, Report: table.NewReport(logger), root: dir, allLogs: logger, subnet: "10.0.%d.%d:7000"}
-	w.net.Memory = transport.NewNetwork(1)
+	w.net.Memory, w.net.WAN = transport.NewNetwork(1), netproxy.New()
+	sockets.Listen = w.openServicePort
 	w.transport = func(m *machine) (transport.Transport, error) { return wire{w.net.Memory.Transport(m.addr)}, nil }
 	done := make(chan struct{})
 	go func() {
@@ -69,6 +75,10 @@ type deployment struct {
 	number int
 	// machines begins with the first voters.
 	machines []*machine
+	// inherited, if not nil, is the deployment whose seeds the machines have in their environment.
+	inherited *deployment
+	// payments counts the events that the typed programs have delivered.
+	payments atomic.Int32
 }
 
 type machine struct {
@@ -78,6 +88,8 @@ type machine struct {
 	disk      table.Disk
 	logger    *slog.Logger
 	warnings  lines
+	// shown has the lines that the program's default logger would print.
+	shown lines
 	// process is nil while the machine is down.
 	process atomic.Pointer[process]
 }
@@ -127,8 +139,12 @@ func (d *deployment) addMachine() *machine {
 	n := len(d.machines) + 1
 	m := &machine{deployment: d, id: raft.PeerID(fmt.Sprint("n", n)), addr: d.newAddr(d.number, n)}
 	m.dir = filepath.Join(d.root, d.name, string(m.id))
+	shows := slog.LevelWarn
+	if d.column.is(isService) {
+		shows = slog.LevelInfo // a service uses slog.Default
+	}
 	m.logger = slog.New(slog.NewMultiHandler(d.allLogs.With("machine", m.String()).Handler(),
-		slog.NewTextHandler(&m.warnings, &slog.HandlerOptions{Level: slog.LevelWarn})))
+		slog.NewTextHandler(&m.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}), slog.NewTextHandler(&m.shown, &slog.HandlerOptions{Level: shows})))
 	vfs.Attach(m.dir, &m.disk)
 	d.machines = append(d.machines, m)
 	return m
@@ -151,7 +167,7 @@ func (d *deployment) peers() (all []raft.Peer) {
 }
 
 func (d *deployment) seeds() (all []string) {
-	for _, p := range d.peers() {
+	for _, p := range cmp.Or(d.inherited, d).peers() {
 		all = append(all, p.Addr)
 	}
 	return all
@@ -197,11 +213,13 @@ func kill(machines ...*machine) {
 	var ending sync.WaitGroup
 	for _, m := range machines {
 		p := m.process.Swap(nil)
-		if p == nil || p.link == nil {
+		if p == nil {
 			continue
 		}
 		// Nobody learns the errors of a killed process.
-		_ = p.link.Close()
+		if p.link != nil {
+			_ = p.link.Close()
+		}
 		if p.refusal == nil {
 			ending.Go(func() { _ = m.Within(time.Minute, "the end of "+m.String(), p.stop) })
 		}
