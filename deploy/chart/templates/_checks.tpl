@@ -91,7 +91,7 @@ Kubernetes marks its pods as unready although their containers still count as re
 
 {{- /* Refuses onePodPerNode while two pods share a node. The rollout would stall at a pod that can't be scheduled again. */}}
 {{- define "jraft.checkSharing" -}}
-{{- if .Values.onePodPerNode }}
+{{- if ne (toString .Values.onePodPerNode) "false" }}
   {{- $name := include "jraft.name" . }}
   {{- $podOn := dict }}
   {{- range until (int .Values.replicas) }}

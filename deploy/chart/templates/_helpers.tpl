@@ -98,7 +98,7 @@ securityContext: {{ include "jraft.securityContext" . }}
 {{- /* The value affinity, with the rule of onePodPerNode added. */}}
 {{- define "jraft.affinity" -}}
 {{- $affinity := deepCopy (.Values.affinity | default dict) }}
-{{- if .Values.onePodPerNode }}
+{{- if ne (toString .Values.onePodPerNode) "false" }}
   {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
   {{- $rule := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "jraft.labels" . | fromYaml)) }}
   {{- $anti := $affinity.podAntiAffinity | default dict }}
