@@ -29,13 +29,11 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // missing from this member's log are lost. If the other members can still form a quorum, the group
 // splits in two until they reach this member; then they stop.
 //
-// Call it on one surviving member only: the one with the longest log. If several survivors are reset or recovered before any
-// of them leads, the rule of [Recover] applies. It does not apply on the stores of hashicorp/raft (contrib/hashicorp), where
-// a shorter log may then win: use RecoverCluster there.
+// Call it on the surviving member with the longest log. [Recover] says which log wins, also after several recoveries.
 //
 // The argument voters must contain this member, with a priority that lets it lead. The next election waits for all new
 // voters. If one is silent, a majority of them is enough after four election timeouts, so name only members that are running
-// and add the others later. If the new voters include a majority of the old voters, a voter with a longer log may be elected
+// and add the others later. If a majority of the old voters runs, a new voter with a longer log may be elected
 // instead, which undoes the reset. A witness can be neither this member nor one of the voters.
 // Read https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md first.
 //
@@ -105,13 +103,17 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // Dir is its data directory. Start the member afterwards as usual. Recover reads no other directory. If a witness has
 // survived, use "raftctl dir recover", which also keeps the entries of the witness.
 //
-// Recover only one directory, the one with the longest log, and start the other survivors unchanged. Compare the last
+// Recover the directory with the longest log, and start the other survivors unchanged. Compare the last
 // entries that "raftctl dir status" shows, first by term and then by index.
-// If you recover only a shorter log, a longer one is overwritten, with its acknowledged commands. Its member then logs a warning.
+// A new voter with a longer log refuses the recovery, and the health of the recovered member says so. But if that voter starts
+// only after the election, its log can be overwritten, with its acknowledged commands. Its member then logs a warning.
 //
 // If you recover each survivor with the same voters, as with the peers.json of hashicorp/raft, the longest log of those that run
 // wins. A majority of the voters waits four election timeouts for the others, so start the longest log first. Once the group has
 // committed, a survivor that starts later never wins, even with a longer log.
+//
+// No recovery replaces a command that was acknowledged after another recovery. A member that has such commands stays out of a
+// group that may lack them, until you empty its directory.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
 // "raftctl dir recover", which also opens a bbolt log, and stores outside dir.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"testing"
 	"time"
 
@@ -99,14 +100,16 @@ func TestSurvivorKeepsWritesThatARecoveryHasDropped(t *testing.T) {
 				survivor, writes := c.nodes["n4"], c.machine["n4"].all()
 				delete(c.nodes, "n4") // it will know no leader
 				defer func() { c.nodes["n4"] = survivor }()
-				switch when {
-				case "after its own snapshot":
+				if when == "after its own snapshot" {
 					c.snapshot(survivor)
-				case "after the leader's snapshot":
-					c.net.Partition([]string{c.addr("n4")})
 				}
+				c.net.Partition([]string{c.addr("n4")})
 
 				require.NoError(t, c.nodes["n2"].ResetPeers(within(t, time.Minute), all, node.Force()))
+				c.leader()
+				if when != "after the leader's snapshot" {
+					c.net.Heal()
+				}
 				c.write(c.leader(), 100, 120)
 				c.snapshot(c.leader())
 				c.net.Heal()
@@ -143,6 +146,9 @@ func TestRestartedSurvivorWarnsOfTheEntriesThatItDrops(t *testing.T) {
 				}
 				c.start("n2")
 				c.start("n3")
+				if how == "shorter log" {
+					c.leader()
+				}
 				if how == "shorter log, compacted" {
 					c.write(c.leader(), 100, 120)
 					c.snapshot(c.leader())
@@ -159,6 +165,33 @@ func TestRestartedSurvivorWarnsOfTheEntriesThatItDrops(t *testing.T) {
 				}
 				require.Equal(t, warnings, log.count("has dropped entries"))
 				require.Equal(t, warnings, log.count(fmt.Sprintf("first=%d last=%d", short+1, long)))
+			})
+		})
+	}
+}
+
+// The operator recovers a shorter log, and then follows the advice.
+func TestRunningVoterWithALongerLogRefusesARecovery(t *testing.T) {
+	slow.Test(t)
+	for _, keeps := range []bool{true, false} {
+		t.Run(fmt.Sprint("keeps its writes: ", keeps), func(t *testing.T) {
+			withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer) {
+				require.NoError(t, c.nodes["n2"].ResetPeers(within(t, time.Minute), all, node.Force()))
+				time.Sleep(50 * electionTimeout)
+				require.Contains(t, fmt.Sprint(c.nodes["n2"].Health().Problems), "[n4] refused this member's recovery")
+
+				writes := 10
+				if keeps {
+					require.NoError(t, c.nodes["n4"].ResetPeers(within(t, time.Minute), all))
+				} else {
+					c.stop("n4")
+					require.NoError(t, os.RemoveAll(c.dirs["n4"]))
+					c.start("n4")
+					writes = 5
+				}
+
+				require.Len(t, c.converge(), writes)
+				require.Zero(t, log.count("has dropped entries"))
 			})
 		})
 	}
@@ -196,7 +229,7 @@ func TestRecoveryOfSeveralSurvivorsKeepsTheLongestLog(t *testing.T) {
 				c.leader()
 
 				if len(recovered) == len(voters) { // a former learner takes longer to accept a peer as a voter
-					require.Less(t, time.Since(began), 8*electionTimeout, "the patience for longer logs is not used up")
+					require.Less(t, time.Since(began), 8*electionTimeout)
 				}
 				require.Len(t, c.converge(), writes)
 				require.Zero(t, log.count("has dropped entries"))
@@ -313,9 +346,9 @@ func TestSurvivorsUnderFaults(t *testing.T) {
 		c.stop("n1")
 		time.Sleep(10 * electionTimeout)
 
-		// The survivor with the shortest log could get no majority. One with the longest may return late.
+		// The survivor with the shortest log could get no majority. One with a longer log than the chosen one returns late.
 		chosen := all[1+chance.IntN(4)/3].ID
-		if chosen != all[2].ID && chance.IntN(2) == 0 {
+		if chosen != all[2].ID {
 			c.net.Partition([]string{all[2].Addr})
 		}
 		require.NoError(t, c.nodes[chosen].ResetPeers(within(t, time.Minute), all, node.Force()))

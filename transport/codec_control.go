@@ -30,6 +30,10 @@ type wireRequestVote struct {
 	LastIndex uint64 `codec:"last_index,omitempty"`
 	Origin    uint32 `codec:"origin,omitempty"`
 	Released  uint64 `codec:"released,omitempty"`
+	Recovered bool   `codec:"recovered,omitempty"`
+
+	LedUnderTerm  uint64 `codec:"led_under_term,omitempty"`
+	LedUnderIndex uint64 `codec:"led_under_index,omitempty"`
 }
 
 type wireRequestVoteReply struct {
@@ -142,7 +146,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	switch b := body.(type) {
 	case *message.RequestVote:
 		w = &wireRequestVote{b.Pre, b.Transfer, b.Addr, uint64(b.Last.Term), uint64(b.Last.Index),
-			b.Origin, b.Released}
+			b.Origin, b.Released, b.Recovered, uint64(b.LedUnder.Term), uint64(b.LedUnder.Index)}
 	case *message.RequestVoteReply:
 		w = &wireRequestVoteReply{b.Pre, b.Granted, b.Removed, b.Blank, uint64(b.Asked), b.Wall,
 			b.Incarnation}
@@ -195,10 +199,11 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 	switch kind {
 	case kindRequestVote:
 		var w wireRequestVote
-		err := decodeMap(body, &w, &w.LastTerm, &w.LastIndex)
+		err := decodeMap(body, &w, &w.LastTerm, &w.LastIndex, &w.LedUnderTerm, &w.LedUnderIndex)
+		ledUnder := raft.LogID{Term: raft.Term(w.LedUnderTerm), Index: raft.Index(w.LedUnderIndex)}
 		last := raft.LogID{Term: raft.Term(w.LastTerm), Index: raft.Index(w.LastIndex)}
 		return &message.RequestVote{Pre: w.Pre, Transfer: w.Transfer, Last: last, Addr: w.Addr,
-			Origin: w.Origin, Released: w.Released}, err
+			Origin: w.Origin, Released: w.Released, Recovered: w.Recovered, LedUnder: ledUnder}, err
 	case kindRequestVoteReply:
 		var w wireRequestVoteReply
 		err := decodeMap(body, &w, &w.Asked)

@@ -26,7 +26,7 @@ import (
 var kinds = map[string]func(t *rapid.T, term raft.Term) raft.Body{
 	"RequestVote": func(t *rapid.T, _ raft.Term) raft.Body {
 		return &message.RequestVote{Pre: flag(t), Transfer: flag(t), Last: logID(t), Addr: addr(t),
-			Origin: origin(t), Released: rapid.Uint64().Draw(t, "released")}
+			Origin: origin(t), Released: rapid.Uint64().Draw(t, "released"), Recovered: flag(t), LedUnder: logID(t)}
 	},
 	"RequestVoteReply": func(t *rapid.T, _ raft.Term) raft.Body {
 		return &message.RequestVoteReply{Pre: flag(t), Granted: flag(t), Asked: raft.Term(number(t)),

@@ -310,7 +310,6 @@ func TestSameRecoveryOfEachSurvivor(t *testing.T) {
 }
 
 func TestForcedResetOfEachSurvivorKeepsTheLongestLog(t *testing.T) {
-	t.Skip("known fault: the format of hashicorp/raft can't name a recovery, so the random terms of the resets decide")
 	for range 16 {
 		run(t, ours, func(g *testGroup) {
 			survivors := g.twoOfFive()

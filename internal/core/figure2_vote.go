@@ -17,6 +17,8 @@ type voteRequest struct {
 	// transfer is set if the candidate claims that the leader wants to be replaced, as in a leadership transfer or when
 	// the leader is stuck.
 	transfer bool
+	// recovered is set if the candidate's log ends with forced recoveries, which last leaves out.
+	recovered bool
 }
 
 // voteFacts holds all the state that decides the answer to one vote request.
@@ -31,8 +33,8 @@ type voteFacts struct {
 	// beforeRecovery is the last log entry, not counting one that a forced recovery (ResetPeers) has just appended.
 	// That extra entry must not cost a candidate with a longer log this member's vote.
 	beforeRecovery raft.LogID
-	// countsRecovery is set if both members were just recovered, and the request names the entry of that recovery.
-	countsRecovery bool
+	// ledApart is set if the candidate is recovered, and the last leaders of the two logs belong to different histories.
+	ledApart bool
 
 	// unknownPeer is set if this member does not accept the candidate as a voter.
 	unknownPeer bool
@@ -89,9 +91,9 @@ const (
 	// goesFirst means that this member is about to campaign itself, and ranks higher than the candidate. To avoid a
 	// split vote, it withholds its pre-vote, but only once per candidate; see fast_failover.go.
 	goesFirst
-	// logUnknown means that the entry of the candidate's forced recovery hides how long its log was. The refusal makes
-	// the candidate ask again without that entry; see forced_recovery.go.
-	logUnknown
+	// otherHistory means that the terms of the two logs can't be compared, so the candidate may lack committed
+	// entries; see several_recoveries.go.
+	otherHistory
 )
 
 func (o objections) has(one objections) bool { return o&one != 0 }
@@ -142,8 +144,8 @@ func (v *voteFacts) byExtensions(r *voteRequest) (no objections) {
 	if v.better {
 		no |= goesFirst
 	}
-	if v.countsRecovery {
-		no |= logUnknown
+	if v.ledApart {
+		no |= otherHistory
 	}
 	return no
 }

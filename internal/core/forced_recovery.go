@@ -16,8 +16,8 @@ import (
 // operator calls [Core.ResetPeers] on a survivor to name the new voters. All other voters are excluded.
 //
 // This deliberately breaks Raft's rules: a configuration is appended without a leader or a quorum, so committed entries
-// may be lost. To limit the damage, this file changes how logs are compared in the next election, and stops excluded
-// members that return.
+// may be lost. To limit the damage, several_recoveries.go changes how logs are compared in the next election, and this
+// file stops excluded members that return.
 
 // ResetSkip bounds the random jump in the term at a forced recovery. The jump avoids the next few terms, which the
 // excluded members may still use. Otherwise two different entries could get the same term and index (Log Matching,
@@ -72,7 +72,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	c.move.isConfirmed = true
 	c.abortInstall() // installing an old leader's snapshot would overwrite the forced configuration
 	skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))
-	c.beginTerm(raft.HardState{Term: c.termOfSurvivors() + skip, Vote: c.o.ID})
+	c.beginTerm(raft.HardState{Term: c.term() + skip, Vote: c.o.ID})
 	c.setRole(Follower, "", nil)
 	if c.log.GivenUp() {
 		c.renewIncarnation()
@@ -91,53 +91,6 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	// Discard the read index for bounded-staleness reads, which may refer to entries that the recovery loses.
 	c.fresh = Fresh{}
 	return nil
-}
-
-// The code below avoids data loss if an operator calls ResetPeers although a quorum has survived. ResetPeers appends an
-// entry with the highest term, which would let this member beat a voter with more committed entries.
-//
-// So at first the member ignores that entry when it campaigns or votes. A voter with a longer log can then win, and
-// overwrite the entry. This is safe: the entry's term had no leader, so it can be committed only together with a later
-// entry (§5.4.2).
-//
-// Possibly nobody wins, for instance because voters have lost their disks. So the first refused pre-vote starts a timer
-// (resetPatience). When it expires, the entry counts again.
-//
-// Toward a voter that has had a recovery of its own, the entry never counts; see several_recoveries.go.
-
-// resetPatience is how long a member lets voters with longer logs win elections after its forced recovery, to avoid
-// losing entries. It is in election timeouts, and allows for several elections.
-const resetPatience = 10
-
-// outOfPatience reports whether resetPatience has passed since a pre-vote was refused. refusedAt is 0 if none was.
-func (c *Core) outOfPatience(refusedAt time.Duration) bool {
-	return refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout
-}
-
-// lastBeforeRecovery returns the last log entry for the purpose of comparing logs with a peer. It skips the forced
-// configuration entry if the peer has a recovery of its own. Shortly after ResetPeers it also does so if a quorum of the old
-// voters remains. That lets a voter with a longer log win, so no entries are lost.
-func (c *Core) lastBeforeRecovery(peer raft.PeerID) raft.LogID {
-	if c.recoveredApart(peer) || c.recoveredVoter(peer) != nil {
-		return c.log.LastLed()
-	}
-	last := c.log.Last()
-	if c.log.Founded() || c.outOfPatience(c.founding.refusedAt) {
-		return last
-	}
-	i, former := last.Index, c.configuration()
-	for i > c.log.Commit() && i == former.Index && !former.Founded() {
-		i--
-		former = c.log.ConfigurationAt(i)
-	}
-	term, ok := c.log.TermAt(i)
-	// The configuration comes either from an imported backup or from a forced recovery. An import raises the term by
-	// exactly 1, whereas a recovery raises it by a large random amount.
-	imported := last.Term == term+1
-	if !ok || imported || !former.Founded() || !ballotbox.Agreed(former, c.configuration().IsVoter) {
-		return last
-	}
-	return raft.LogID{Term: term, Index: i}
 }
 
 // The voters that a forced recovery excluded may return, and form a majority of the old configuration. There would then

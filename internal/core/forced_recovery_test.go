@@ -181,7 +181,7 @@ func TestFreshnessFollowsTheLogAfterAReset(t *testing.T) {
 	require.Equal(t, a.log.Commit(), b.fresh.Index)
 }
 
-func TestResetPrevailsIfTheLongerLogIsNotElected(t *testing.T) {
+func TestResetOfAShorterLogWaitsForTheOperator(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	l := c.elect("c")
 	a := c.member("a")
@@ -199,9 +199,14 @@ func TestResetPrevailsIfTheLongerLogIsNotElected(t *testing.T) {
 	c.pass(5 * testElection)
 	require.NoError(t, a.ResetPeers(c.now, peersOf("a", "b")))
 	term := a.term()
-	c.pass((resetPatience - 1) * testElection)
+	c.pass(50 * testElection)
 	require.Equal(t, term, a.term(), "it has not campaigned")
-	require.Same(t, a, c.leaderWithin(4*testElection))
+	require.Equal(t, []raft.PeerID{"b"}, a.Status().RefusingRecovery)
+
+	c.lose = nil
+	require.NoError(t, c.member("b").ResetPeers(c.now, peersOf("a", "b")))
+	c.pass(5 * testElection)
+	require.Equal(t, []string{"x"}, a.commands())
 }
 
 // recovered returns a group whose first members have gone on without the others, which are down.

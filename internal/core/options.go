@@ -297,6 +297,9 @@ type times struct {
 	// recovery is how long this member remembers being told that it has missed a forced recovery of the group. It
 	// outlasts the pause between pre-vote requests, whose replies repeat the news.
 	recovery time.Duration
+	// refusedRecovery is how long voters refuse a recovered member before it reports them. A longer log that is recovered too
+	// wins sooner.
+	refusedRecovery time.Duration
 	// peerCheck is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
 	// would have answered by then, or elected a leader.
 	peerCheck time.Duration
@@ -373,6 +376,8 @@ func newTimes(o *Options) times {
 		peerCheck: 4 * election,
 		search:    election / 2,
 		move:      5 * election,
+
+		refusedRecovery: 10 * election,
 
 		repeat:     2 * heartbeat,
 		catchUp:    10 * election,

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// recoveredThree returns a group of seven, whose survivors a, b and c are each recovered with the voters a, b and c, and are
-// down. All three have the command "x", and those in ahead also have "y". The recovery of c has the highest term.
-func recoveredThree(t *testing.T, ahead ...raft.PeerID) *cluster {
+// survivorsOfSeven returns a group of seven that is down. Its survivors a, b and c have the command "x", and those in ahead also
+// have "y".
+func survivorsOfSeven(t *testing.T, ahead ...raft.PeerID) *cluster {
 	c := newCluster(t, "a", "b", "c", "d", "e", "f", "g")
 	l := c.elect("g")
 	l.propose("x")
@@ -26,6 +25,13 @@ func recoveredThree(t *testing.T, ahead ...raft.PeerID) *cluster {
 	for _, m := range c.members {
 		m.crash()
 	}
+	c.inFlight = nil
+	return c
+}
+
+// recoveredThree recovers each of [survivorsOfSeven] with the voters a, b and c. The recovery of c has the highest term.
+func recoveredThree(t *testing.T, ahead ...raft.PeerID) *cluster {
+	c := survivorsOfSeven(t, ahead...)
 	for i, m := range c.members[:3] {
 		m.hard.Term += raft.Term(i) * ResetSkip
 		m.start()
@@ -52,7 +58,7 @@ func TestLongestRecoveredLogWinsHoweverLongTheOthersHaveWaited(t *testing.T) {
 		return ok && b.Granted
 	}
 	c.startAll("b", "c")
-	c.pass(5 * resetPatience * testElection)
+	c.pass(50 * testElection)
 	c.lose = nil
 	c.startAll("a")
 	c.pass(12 * testElection)
@@ -68,7 +74,7 @@ func TestLateSurvivorNeverWins(t *testing.T) {
 
 	c.lose = func(m *raft.Message) bool { return m.From != "c" && only[*message.RequestVote](m) }
 	c.startAll("a", "b", "c")
-	c.pass(5 * resetPatience * testElection)
+	c.pass(50 * testElection)
 	require.Empty(t, c.leaders())
 
 	c.lose = nil
@@ -76,32 +82,22 @@ func TestLateSurvivorNeverWins(t *testing.T) {
 	require.Equal(t, []string{"x", "new"}, c.member("c").commands())
 }
 
-// c campaigns, and its requests for votes arrive only after the others have elected a leader and restarted.
+// c has won its pre-votes, although the others have one more entry, as when that entry arrives late.
 func TestLateVotesElectNoRecoveredSurvivor(t *testing.T) {
-	for name, noticed := range map[string]bool{"c has noticed the other recoveries": true, "it has not": false} {
-		t.Run(name, func(t *testing.T) {
-			c := recoveredThree(t)
-			c.startAll("a", "b")
-			c.leaderWithin(12 * testElection).propose("new")
-			c.pass(testElection)
-			c.startAll("a", "b", "c")
-			late := c.member("c")
-			if noticed {
-				late.founding.recovered = []recoveredVoter{{id: "a"}, {id: "b"}}
-			}
+	c := recoveredThree(t, "a", "b")
+	c.startAll("a", "b", "c")
+	late := c.member("c")
 
-			late.setRole(PreCandidate, "", nil)
-			late.campaign(false, 0)
-			c.settle()
+	late.setRole(PreCandidate, "", nil)
+	late.campaign(false, 0)
+	c.settle()
 
-			require.NotEqual(t, Leader, late.role)
-			c.pass(10 * testElection)
-			require.Equal(t, []string{"x", "new"}, late.commands())
-		})
-	}
+	require.NotEqual(t, Leader, late.role)
+	c.pass(10 * testElection)
+	require.Equal(t, []string{"x", "y"}, late.commands())
 }
 
-// A voter of release 14 grants a real vote only for a log that is longer than its own was before its recovery.
+// A recovered voter of release 15 grants a real vote only for a log that is longer than its own was before its recovery.
 func TestRequestForAVoteCountsTheRecoveryAsOneOldEntry(t *testing.T) {
 	c := recoveredThree(t)
 	c.startAll("a", "b", "c")
@@ -120,113 +116,124 @@ func TestRequestForAVoteCountsTheRecoveryAsOneOldEntry(t *testing.T) {
 	}
 }
 
-// The voter that has refused once, only to make the candidate ask again, is lost.
-func TestFirstRefusalOfARecoveredVoterBlocksNobody(t *testing.T) {
-	c := recoveredThree(t)
-	c.startAll("b", "c")
-	b, first := c.member("b"), c.member("c")
-	first.Tick(first.electionAt())
-	c.now = first.now
-	c.lose = func(m *raft.Message) bool { return m.From == "b" && only[*message.RequestVote](m) }
-	c.settle()
-	require.NotNil(t, first.recoveredVoter("b"))
-	b.crash()
-	c.lose = func(m *raft.Message) bool { return m.From == "a" && only[*message.RequestVote](m) }
-	c.startAll("a")
-	require.Same(t, first, c.leaderWithin(12*testElection))
-}
-
-// actLikeRelease13 keeps the given members from noticing the recoveries of the others.
-func (c *cluster) actLikeRelease13(ids ...raft.PeerID) {
-	c.lose = func(m *raft.Message) bool {
-		if slices.Contains(ids, m.To) && len(c.leaders()) == 0 {
-			m.Envelope.Recovered = 0
-		}
-		return false
-	}
-}
-
-// Among members of release 13, the highest term wins, which is that of c. No mixed group may keep less than c has.
-func TestRecoveredSurvivorsBesideAnEarlierRelease(t *testing.T) {
-	type ids = []raft.PeerID
-	for name, test := range map[string]struct {
-		old, ahead, absent ids
-		keepsAll           bool
-	}{
-		"a shorter log with a lower term":     {old: ids{"a"}, ahead: ids{"c"}, keepsAll: true},
-		"that, and a voter is absent":         {old: ids{"a"}, ahead: ids{"c"}, absent: ids{"b"}, keepsAll: true},
-		"two shorter logs with lower terms":   {old: ids{"a", "b"}, ahead: ids{"c"}, keepsAll: true},
-		"one is as long, and one is shorter":  {old: ids{"a", "b"}, ahead: ids{"a", "c"}, keepsAll: true},
-		"a term between two longer logs":      {old: ids{"b"}, ahead: ids{"a", "c"}, keepsAll: true},
-		"a longer log with a lower term":      {old: ids{"a"}, ahead: ids{"a"}, keepsAll: true},
-		"a longer log with a higher term":     {old: ids{"c"}, ahead: ids{"c"}, keepsAll: true},
-		"a shorter log with a higher term":    {old: ids{"c"}, ahead: ids{"a"}},
-		"each member is refused by one other": {old: ids{"b"}, ahead: ids{"a"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := recoveredThree(t, test.ahead...)
-			c.actLikeRelease13(test.old...)
-			c.startAll(slices.DeleteFunc(ids{"a", "b", "c"}, func(id raft.PeerID) bool { return slices.Contains(test.absent, id) })...)
-
-			l := c.leaderWithin(3 * resetPatience * testElection)
-
-			if test.keepsAll {
-				require.Contains(t, test.ahead, l.id)
-			}
-		})
-	}
-}
-
-// resetInVain gives a survivor another recovery, with voters that are gone.
-func (m *member) resetInVain() {
-	m.start()
-	require.NoError(m.c.t, m.ResetPeers(m.c.now, peersOf(m.id, "f", "g")))
+// recover restarts a member, and gives it a forced recovery with the given voters.
+func (m *member) recover(voters ...raft.PeerID) {
+	m.restart()
+	require.NoError(m.c.t, m.ResetPeers(m.c.now, peersOf(voters...)))
 	m.pump()
 }
 
-// The earlier release can't win, and never asks c for its vote.
-func TestSecondRecoveryWinsBesideAnEarlierRelease(t *testing.T) {
-	for name, upgrades := range map[string]bool{"it stays": false, "it is upgraded meanwhile": true} {
-		t.Run(name, func(t *testing.T) {
-			c := recoveredThree(t, "c")
-			c.actLikeRelease13("a")
-			c.member("a").resetInVain()
-			longest := c.member("c")
-			longest.hard.Term += 2 * ResetSkip
-			longest.start()
-
-			require.NoError(t, longest.ResetPeers(c.now, peersOf("a", "c")))
-			if upgrades {
-				c.pass(testElection)
-				end := c.now + 2*resetPatience*testElection
-				for !longest.recoveredVoter("a").countsEntry {
-					require.Less(t, c.now, end, "c never counts its entry")
-					c.pass(testHeartbeat)
-				}
-				c.lose = nil
-				c.startAll("a")
-			}
-
-			require.Same(t, longest, c.leaderWithin(3*resetPatience*testElection))
-		})
+// leadAlone gives a member a recovery in which it is the only voter, lets it lead, and stops it.
+func (m *member) leadAlone(commands ...string) {
+	m.recover(m.id)
+	m.c.pass(2 * testElection)
+	require.Equal(m.c.t, Leader, m.role)
+	for _, command := range commands {
+		m.propose(command)
 	}
+	m.c.settle()
+	m.crash()
 }
 
 func TestStatusNamesALongerRecoveredLogThatCannotWin(t *testing.T) {
 	c := recoveredThree(t, "a")
 	a, b := c.member("a"), c.member("b")
-	a.resetInVain()
+	a.recover("a", "f", "g")
 	c.startAll("b", "c")
-	c.pass(resetPatience / 2 * testElection)
-	require.Empty(t, b.Status().RecoveredAhead, "a may still win")
+	c.pass(5 * testElection)
+	require.Empty(t, b.Status().RefusingRecovery, "a may still win")
 
-	c.pass(2 * resetPatience * testElection)
+	c.pass(20 * testElection)
 	require.Empty(t, c.leaders())
-	require.Equal(t, []raft.PeerID{"a"}, b.Status().RecoveredAhead)
+	require.Equal(t, []raft.PeerID{"a"}, b.Status().RefusingRecovery)
 	require.False(t, b.Status().Removed)
 
 	require.NoError(t, a.ResetPeers(c.now, peersOf("a", "b", "c")))
 	c.pass(12 * testElection)
 	require.Equal(t, []string{"x", "y"}, b.commands())
-	require.Empty(t, b.Status().RecoveredAhead)
+	require.Empty(t, b.Status().RefusingRecovery)
+}
+
+// The first attempt gives c a last entry of a high term.
+func TestAbandonedRecoveryWinsOnlyIfNoLogWasLonger(t *testing.T) {
+	for name, ahead := range map[string][]raft.PeerID{"equal logs": nil, "a longer log": {"a"}} {
+		t.Run(name, func(t *testing.T) {
+			c := survivorsOfSeven(t, ahead...)
+			again := c.member("c")
+			again.leadAlone("alone")
+			again.recover("a", "b", "c")
+			c.startAll("a", "b")
+
+			c.pass(30 * testElection)
+
+			if ahead == nil {
+				require.Equal(t, []string{"x", "alone"}, c.member("a").commands())
+			} else {
+				require.Empty(t, c.leaders())
+				require.Equal(t, ahead, again.Status().RefusingRecovery)
+			}
+		})
+	}
+}
+
+func TestAbandonedRecoveryNeverBeatsTheRecoveredGroup(t *testing.T) {
+	c := recoveredThree(t)
+	late := c.member("c")
+	late.leadAlone()
+	late.recover("a", "b", "c")
+	late.crash()
+	c.inFlight = nil
+	c.startAll("a", "b")
+	c.leaderWithin(12 * testElection).propose("new")
+	c.pass(testElection)
+
+	c.lose = func(m *raft.Message) bool { return m.From != "c" && only[*message.RequestVote](m) }
+	c.startAll("a", "b", "c")
+	c.pass(50 * testElection)
+	require.Empty(t, c.leaders())
+	require.ElementsMatch(t, []raft.PeerID{"a", "b"}, late.Status().RefusingRecovery)
+
+	c.lose = nil
+	c.pass(5 * testElection)
+	require.Equal(t, []string{"x", "new"}, late.commands())
+}
+
+// The first leader fails before it has replicated anything, and the others elect a leader under another recovery.
+func TestLeaderOfAnUncommittedRecoveryFollowsAnother(t *testing.T) {
+	c := recoveredThree(t)
+	c.lose = only[*message.AppendEntries]
+	c.startAll("a", "b", "c")
+	first := c.leaderWithin(8 * testElection)
+	first.Propose(c.now, []Proposal{{ID: 1, Data: []byte("lost")}})
+	first.pump()
+	first.crash()
+	c.lose = nil
+	c.leaderWithin(20 * testElection).propose("new")
+
+	first.start()
+	c.pass(5 * testElection)
+
+	require.Equal(t, []string{"x", "new"}, first.commands())
+}
+
+// A later leader has replaced the command of a, so the second recovery can prove that it was never committed.
+func TestSecondRecoveryReplacesTheEntriesOfADeposedLeader(t *testing.T) {
+	c := recovered(t, 3, "a", "b", "c", "d", "e", "f", "g")
+	deposed := c.leader()
+	c.lose = func(*raft.Message) bool { return true }
+	deposed.propose("lost")
+	c.settle()
+	deposed.crash()
+	c.lose = nil
+	next := c.leaderWithin(10 * testElection)
+	c.pass(testElection)
+	for _, m := range c.members {
+		m.crash()
+	}
+
+	deposed.start()
+	next.recover(next.id, deposed.id)
+	c.pass(10 * testElection)
+
+	require.Equal(t, []string{"x", "new"}, deposed.commands())
 }

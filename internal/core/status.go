@@ -122,10 +122,9 @@ type Status struct {
 	// RecoveredWithout is set if an operator has recovered the group from a lost quorum without this member. It names
 	// the voter that said so.
 	RecoveredWithout raft.PeerID
-	// RecoveredAhead lists the voters that have had a forced recovery of their own, keep this member from leading, and don't
-	// lead either; see several_recoveries.go.
-	RecoveredAhead []raft.PeerID
-	// ContradictedBy names a leader whose log contradicts entries that this member has committed.
+	// RefusingRecovery lists the voters that have long refused this member's forced recovery; see several_recoveries.go.
+	RefusingRecovery []raft.PeerID
+	// ContradictedBy names a leader whose log contradicts entries that this member has committed, or may lack its writes.
 	ContradictedBy raft.PeerID
 	// Survivors has the results of the last call of [Core.CompareLogs].
 	Survivors []Survivor
@@ -198,7 +197,7 @@ func (c *Core) Status() Status {
 		PendingReads: c.pendingReads(), CachedBytes: c.log.CachedBytes(),
 		Awaited: c.awaitedFounders(), Removed: c.removed(), Blocked: c.blockedBy(),
 		MismatchedPeers: c.mismatchedPeers(), AwaitsAll: c.awaitsAll(), Refusing: c.refusingFounders(),
-		ContradictedBy: c.contradictedBy(), Survivors: slices.Clone(c.survivors), RecoveredAhead: c.recoveredAhead(),
+		ContradictedBy: c.contradictedBy(), Survivors: slices.Clone(c.survivors), RefusingRecovery: c.refusingRecovery(),
 		Refused: c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
 		DiskFull: c.room.full(), Backlogged: c.room.backlogged,
 		LeaderHeardAt: c.detector.heardAt,

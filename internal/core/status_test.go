@@ -17,7 +17,7 @@ func TestSummaryAccountsForAllOfTheStatus(t *testing.T) {
 	shown := "Situation Configuration Snapshot Refused AcceptedUnknown RolledBack Peers Avoided"
 	zeroWhileCalm := "Superseded Relocated Installing InstalledBytes LacksState Changing " +
 		"Transferring NoVote Awaited AwaitsAll ConfigurationLost MismatchedPeers Removed Blocked " +
-		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer Refusing ContradictedBy RecoveredAhead"
+		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer Refusing ContradictedBy RefusingRecovery"
 	routine := "Vote Incarnation WasCurrent First Last Durable Committed LeaderCommit " +
 		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep LeaderLive Witness Droppable " +
 		"Checkpoint WitnessRoom Survivors Tentative PromisedUntil WaitingBytes"

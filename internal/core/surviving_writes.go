@@ -12,6 +12,9 @@ import (
 // This file keeps a forced recovery (forced_recovery.go) from destroying writes that another survivor has. Before the
 // recovery, a member compares its log with those of the other members. After it, a member whose committed entries the
 // recovered group lacks stays out of that group, because the leader's next snapshot would replace them.
+//
+// A restart can make a member forget what is committed. So the writes of a recovered group need no commit index: their member
+// stays out unless the leader proves that it has them, or that they were never committed (raftlog/recovered_writes.go).
 
 // Survivor is a peer that this member has asked for its last entry; see [Core.CompareLogs].
 type Survivor struct {
@@ -63,31 +66,18 @@ func (c *Core) isSurvivorAhead(b *message.Members) bool {
 	return c.log.LastLed().Less(cmp.Or(b.LastLed, b.Last))
 }
 
-// termOfSurvivors returns the highest term of this member, and of the logs that it has compared with its own. A forced
-// recovery must exceed it, or the entry of an earlier attempt would win the election.
-func (c *Core) termOfSurvivors() raft.Term {
-	term := c.term()
-	for _, s := range c.survivors {
-		if !s.Ahead && s.Last.Term < c.term()+maxAttempts*ResetSkip {
-			term = max(term, s.Last.Term)
-		}
-	}
-	return term
-}
-
-// maxAttempts is how many forced recoveries a survivor's term may be ahead. It keeps a faulty peer from using up the terms.
-const maxAttempts = 1 << 10
-
-// conflict records a leader whose log contradicts this member's committed entries.
+// conflict records a leader whose log contradicts this member's committed entries, or may lack the writes of a recovered group.
 type conflict struct {
 	leader raft.PeerID
 	// commit is this member's commit index at the time. The conflict ends when the commit index rises.
 	commit raft.Index
-	// recovery is the term of a forced recovery that the leader knows of, and this member has missed, or 0.
+	// recovery is the term of the last forced recovery that the leader knows of.
 	recovery raft.Term
+	// isApart is set if that recovery is not this member's. This member then refuses every leader that names it.
+	isApart bool
 }
 
-// contradictedBy returns the leader whose log contradicts this member's committed entries, or "".
+// contradictedBy returns the leader of the current conflict, or "".
 func (c *Core) contradictedBy() raft.PeerID {
 	if c.conflict.commit != c.log.Commit() {
 		return ""
@@ -95,32 +85,29 @@ func (c *Core) contradictedBy() raft.PeerID {
 	return c.conflict.leader
 }
 
-// refusesLeader records whether m, a message of the current term, contradicts committed entries. It returns true if m
-// comes from a leader of a recovered group that lacks such entries. This member then only tells that leader why.
+// refusesLeader records whether m, a message of the current term, contradicts committed entries or endangers writes. It returns
+// true if m comes from a leader that does so under another recovery than this member's. This member then only tells that leader why.
 func (c *Core) refusesLeader(m *raft.Message) bool {
-	var contradicts bool
+	var contradicts, endangers bool
+	recovery := raft.Term(m.Envelope.Recovered)
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:
 		contradicts = c.log.ContradictsCommitted(b.Prev) || (b.Prev.Index < c.log.Commit() &&
 			slices.ContainsFunc(b.Entries, func(e raft.Entry) bool { return c.log.ContradictsCommitted(e.ID()) }))
+		endangers = c.log.AppendEndangersWrites(recovery, b)
 	case *message.Heartbeat:
 		contradicts = c.log.ContradictsCommitted(b.Acked.Last)
 	case *message.InstallSnapshot:
 		contradicts = c.log.ContradictsCommitted(b.Meta.Last) || c.log.ContradictsCommitted(b.Meta.Configuration.Recovery)
+		endangers = c.log.SnapshotEndangersWrites(recovery, &b.Meta)
 	default:
 		return false
 	}
-	recovery := raft.Term(m.Envelope.Recovered)
-	if contradicts && !c.stateless() {
-		if c.contradictedBy() == "" {
-			c.conflict = conflict{commit: c.log.Commit()}
-		}
-		c.conflict.leader = m.From
-		if recovery > c.log.ConfigurationAt(c.log.Commit()).Recovery.Term {
-			c.conflict.recovery = recovery
-		}
+	if (contradicts || endangers) && !c.stateless() {
+		isApart := endangers || recovery != c.log.ConfigurationAt(c.log.Commit()).Recovery.Term
+		c.conflict = conflict{m.From, c.log.Commit(), recovery, isApart}
 	}
-	if c.conflict.recovery == 0 || recovery < c.conflict.recovery || c.contradictedBy() == "" {
+	if !c.conflict.isApart || recovery != c.conflict.recovery || c.contradictedBy() == "" {
 		return false
 	}
 	c.dropMessage(m.From, contradiction)

@@ -280,9 +280,6 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	if c.noteSurvivor(m.From, b) && !c.knownVoter(m.From) {
 		return
 	}
-	if c.noteRecoveredLog(m.From, b) {
-		return
-	}
 	if c.learnConfiguration(m.From, b) {
 		return
 	}

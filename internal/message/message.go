@@ -19,6 +19,11 @@ type RequestVote struct {
 	Addr     string     // the candidate's address, which the voter may not know
 	// Origin identifies the candidate's group by a checksum of its initial configuration. See [raft.Configuration].
 	Origin uint32
+	// Recovered is set if the candidate's log ends with forced recoveries. Last is then the entry before them. In a request
+	// for a real vote, its index is one higher.
+	Recovered bool
+	// LedUnder is the last forced recovery before that entry, if there is one. It is set only with Recovered.
+	LedUnder raft.LogID
 }
 
 // RequestVoteReply answers [RequestVote]. The field Asked echoes the request's term. It is needed to match a pre-vote

@@ -9,7 +9,7 @@ var identityScripted = []mutant{
 	{"a life gives way although it has commands", "internal/core/raftlog/lives.go", [][2]string{
 		{"case k.Index != i || i <= l.Commit():", "case i <= l.Commit():"}}},
 	{"commands are appended to a tentative life", "internal/core/founding.go", [][2]string{
-		{"c.role == Leader && c.log.TentativeFrom() != 0", "false"}}},
+		{"(c.log.TentativeFrom() != 0 || c.conf", "(c.conf"}}},
 	{"an upgraded group gets no life", "internal/core/group_identity.go", [][2]string{
 		{"if conf.Life != 0 ||", "if true ||"}}},
 	{"a leader sends the entries of an earlier life", "internal/core/figure2_replication.go",
@@ -41,8 +41,6 @@ var identityScripted = []mutant{
 		[][2]string{{"if led || ballotbox", "if led || false && ballotbox"}}},
 	{"configurations are ordered by index alone", "internal/core/unknown_peers.go", [][2]string{
 		{"if known.Less(sent) {", "if known.Index < sent.Index {"}}},
-	{"a needless reset wins against longer logs", "internal/core/forced_recovery.go", [][2]string{
-		{"if !ok || imported ||", "if true || !ok || imported ||"}}},
 	{"a portable group replaces a voter in one step", "internal/core/compatibility.go", [][2]string{
 		{" + addedVoters(to, from)", ""}}},
 	{"a moved member keeps its number", "internal/core/hooks.go", [][2]string{

@@ -27,7 +27,7 @@ var nodeMutants = []mutant{
 	{"a stopping leader ignores its followers' commands", "internal/engine/replica/stop_handover.go", [][2]string{
 		{"ok && b.Seq != 0 {", "ok && b.Seq != 0 && false {"}}},
 	{"a contradicted survivor installs the leader's snapshot", "internal/core/surviving_writes.go", [][2]string{
-		{"c.conflict.recovery = recovery", "_ = recovery"}}},
+		{"recovery, isApart}", "recovery, isApart && false}"}}},
 	{"a gap is appended before a quorum can append it", "internal/core/index_skip.go", [][2]string{
 		{"return id == c.o.ID ||", "return true ||"}}},
 }

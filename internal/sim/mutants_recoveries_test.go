@@ -5,13 +5,9 @@ const severalRecoveriesFile = "internal/core/several_recoveries.go"
 // recoveryScripted are defects in forced recoveries, and in the rules that keep a group from needing one.
 var recoveryScripted = []mutant{
 	{"recovered survivors are ranked by their random terms", severalRecoveriesFile, [][2]string{
-		{"s != nil && s.recovered >", "false && s != nil && s.recovered >"}}},
-	{"a late survivor wins by the entry of its recovery", severalRecoveriesFile, [][2]string{
-		{"c.abandonRound()", ""}, {"v == nil || v.countsEntry {", "v == nil || true {"}}},
-	{"recovered survivors stop comparing their logs after a while", severalRecoveriesFile, [][2]string{
-		{"s != nil && s.recovered >", "!c.outOfPatience(c.candidacy.since) && s != nil && s.recovered >"}}},
-	{"a recovered survivor of an earlier release is refused for ever", severalRecoveriesFile, [][2]string{
-		{"givesIn := voter != nil &&", "givesIn := false && voter != nil &&"}}},
+		{"if !c.log.EndsWithRecovery() {\n\t\treturn b", "if true {\n\t\treturn b"}}},
+	{"a recovered voter counts the entry of its recovery", severalRecoveriesFile, [][2]string{
+		{"v.last, v.beforeRecovery, v.ledApart = c.log.LastLed(), c.log.LastLed(),", "v.ledApart ="}}},
 
 	{"the only voter follows an unknown leader", "internal/core/unknown_peers.go", [][2]string{{"c.endPeerCheck(false)", ""}}},
 	{"the only voter refuses a recovery although it lacks its state", "internal/core/unknown_peers.go", [][2]string{
@@ -32,13 +28,13 @@ var recoveryScripted = []mutant{
 // them.
 var coreTestMutants = []mutant{
 	{"an unsound leader tries commands", "internal/core/trials.go", [][2]string{{"if c.diverged(c.configuration()) {", "if false {"}}},
-	{"a vote counts the entry of a late survivor's recovery", severalRecoveriesFile, [][2]string{
-		{"v == nil || v.countsEntry {", "v == nil || true {"}}},
-	{"a survivor gives in to the shorter log of an earlier release", severalRecoveriesFile, [][2]string{
-		{"!isAhead && !hadLeader", "false"}}},
-	{"a survivor that can't win blocks one of an earlier release", severalRecoveriesFile, [][2]string{
-		{"objector == nil || !objector.isBehind", "objector == nil"}}},
-	{"a late survivor keeps a vote for the entry of its recovery", severalRecoveriesFile, [][2]string{{"c.abandonRound()", ""}}},
+	{"a vote counts the entry of a late survivor's recovery", severalRecoveriesFile, [][2]string{{"r.last.Index--", ""}}},
+	{"an abandoned recovery beats a longer log", severalRecoveriesFile, [][2]string{
+		{"c.log.LastLed().Index >= recovery.Index", "false"}}},
+	{"a recovered leader takes commands before its recovery is committed", "internal/core/founding.go", [][2]string{
+		{"c.configuration().Recovery.Index > c.log.Commit()", "false"}}},
+	{"a deposed leader's entries keep it out of a second recovery", "internal/core/raftlog/recovered_writes.go", [][2]string{
+		{"err != nil || opening.Recovery.Term != under", "err != nil || opening.Recovery.Term != under || true"}}},
 	{"a full follower sleeps although it lags", "internal/core/quiescence.go", [][2]string{
 		{"c.quiet() && current}", "c.quiet() && (current || true)}"}}},
 	{"a recovery forgets a diverged survivor", "internal/core/forced_recovery.go", [][2]string{
@@ -53,7 +49,7 @@ var coreTestMutants = []mutant{
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "DivergedLeaderTriesNo|LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
+const coreTests = "DivergedLeaderTriesNo|LateVotesElectNo|AbandonedRecovery|UncommittedRecovery|SecondRecoveryReplaces|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
 
 // nodeTestMutants are defects that depend on a member's files, transport, options or callers. The tests of package node must
 // find them.

@@ -11,5 +11,5 @@ func TestScenarioEachSurvivorIsRecovered(t *testing.T) {
 	slow.Test(t)
 	playSomeSeeds(t, sample(150), mistakes.RunRecoveries,
 		"a majority is lost", "recovers a directory", "resets the peers", "a voter is absent", "a survivor is late",
-		"a shorter log loses", "a survivor runs an earlier release", "the late voters meet members that have restarted")
+		"a shorter log loses", "the late voters meet members that have restarted")
 }

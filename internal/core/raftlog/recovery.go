@@ -31,6 +31,20 @@ func LastLed(log *logmanager.Tail) raft.LogID {
 	}
 }
 
+// EndsWithRecovery reports whether the last entry is that of a forced recovery.
+func (l *Log) EndsWithRecovery() bool {
+	conf, last := l.Configuration(), l.Last()
+	if conf.Founded() || conf.Recovery == last {
+		return !conf.Founded() && last.Index != 0
+	}
+	// Another library's formats have no field for a recovery. An import also has no leader, but raises the term by only 1.
+	led := l.LastLed()
+	return last.Term > led.Term+1 && l.ConfigurationAt(led.Index).Founded()
+}
+
+// LedUnder returns the forced recovery under which the log's last leader was elected, or zero if there was none.
+func (l *Log) LedUnder() raft.LogID { return l.ConfigurationAt(l.LastLed().Index).Recovery }
+
 // ContradictsCommitted reports whether this member has committed another entry at id's index. A term of 0 is unknown.
 func (l *Log) ContradictsCommitted(id raft.LogID) bool {
 	if id.Term == 0 || id.Index > l.Commit() {

@@ -69,12 +69,12 @@ func TestMemberReportsItsOwnProblems(t *testing.T) {
 func TestMemberNamesARecoveredVoterThatRefusesIt(t *testing.T) {
 	f := leaderOf("abc")
 	f.Status.Role, f.Status.Leader = core.PreCandidate, ""
-	f.Status.Awaited, f.Status.RecoveredAhead = []raft.PeerID{"b"}, []raft.PeerID{"b"}
+	f.Status.Awaited, f.Status.RefusingRecovery = []raft.PeerID{"b"}, []raft.PeerID{"b"}
 
 	problems := Judge(f).Problems
 
 	require.Len(t, problems, 2)
-	require.Contains(t, problems[1].Text, "[b] had a recovery of its own")
+	require.Contains(t, problems[1].Text, "[b] refused this member's recovery")
 }
 
 func TestMemberThatLostItsConfigurationIsNotTakenForNew(t *testing.T) {

@@ -24,10 +24,11 @@ func WhyRefused(s *core.Status) string {
 		"reaches it: look at those voters", s.Refusing)
 }
 
-// WhyRecoveredAhead returns advice for the operator of a recovered member that another recovered member keeps from leading.
-func WhyRecoveredAhead(s *core.Status) string {
-	return fmt.Sprintf("%s had a recovery of its own, and refuses this member. Start the voters that it waits for, or recover "+
-		"the longest log again, with voters that run. If that member is gone for good, restart this one", s.RecoveredAhead)
+// WhyRecoveryRefused returns advice for the operator of a recovered member that a voter keeps from leading.
+func WhyRecoveryRefused(s *core.Status) string {
+	return fmt.Sprintf("%s refused this member's recovery, and may have writes that it lacks. Compare the logs with raftctl dir "+
+		"status. To keep those writes, recover the member that has them, with voters that run. To give them up, empty that "+
+		"member's directory and start it, or recover this member again without it", s.RefusingRecovery)
 }
 
 // judgeSelf finds the problems that a member sees in itself, in any role.
@@ -64,8 +65,8 @@ func (j *judge) judgeSelf() {
 	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
 		j.WhyNoLeader)
 	add(len(s.Refusing) > 0 && j.WhyNoLeader == "", NoLeader, "%s", WhyRefused(s))
-	add(len(s.RecoveredAhead) > 0 && j.WhyNoLeader == "", NoLeader, "%s", WhyRecoveredAhead(s))
-	add(len(s.Awaited) > 0 && len(s.Refusing) == 0 && len(s.RecoveredAhead) == 0, NoLeader,
+	add(len(s.RefusingRecovery) > 0 && j.WhyNoLeader == "", NoLeader, "%s", WhyRecoveryRefused(s))
+	add(len(s.Awaited) > 0 && len(s.Refusing) == 0 && len(s.RefusingRecovery) == 0, NoLeader,
 		"the first election waits for %s: start them", s.Awaited)
 	// s.NoVote lists the members that may not vote because they have lost their log. Unaffected members report this
 	// only while there is no leader to do so.

@@ -76,8 +76,7 @@ const (
 	// has excluded them (invariant I75). Partitioned processes may keep serving a deleted or replaced group.
 	OldMajority
 	// OlderRecovery keeps tests from letting an old release of the library perform a forced recovery, or lead after one
-	// (invariant I75). If several survivors are recovered, it also lets one that runs such a release win with a shorter log, if
-	// its recovery has a higher term than those of the longest logs, and lets the operator empty it if it is late (invariant I85).
+	// (invariant I75).
 	OlderRecovery
 	// UnseenReplica lets tests accept that a group is missed when all replicas are moved off a process that has lost
 	// its disk.

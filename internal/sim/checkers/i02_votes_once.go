@@ -16,8 +16,12 @@ func (h *History) votesOnce(m *Member, msg *raft.Message) {
 	case *message.RequestVote:
 		if !b.Pre {
 			candidate = m.ID
-			last := m.Durable.Last()
-			h.Check(b.Last.Index <= last && m.Durable.log[b.Last.Index-1].term == b.Last.Term,
+			last, named := m.Durable.Last(), b.Last.Index
+			// A recovered candidate names the term of the entry before its recovery, with the recovery's index.
+			if b.Recovered {
+				named--
+			}
+			h.Check(b.Last.Index <= last && (named == 0 || m.Durable.log[named-1].term == b.Last.Term),
 				"I2 one vote per term", "m%d asks for votes with %v as its last entry, and its disk ends at %d",
 				m.Index, b.Last, last)
 		}

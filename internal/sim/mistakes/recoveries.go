@@ -6,7 +6,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -19,8 +18,6 @@ type recoveries struct {
 	// winner is the first leader after the recoveries, or nil. inherited has the commands of its log.
 	winner    *machine
 	inherited []uint64
-	// isMisled is set if a shorter log has won beside a member of an earlier release.
-	isMisled bool
 }
 
 // survivor is a machine that has had a forced recovery of its own.
@@ -28,12 +25,8 @@ type survivor struct {
 	*machine
 	// last is the last entry of its log before the recovery.
 	last raft.LogID
-	// recoveryTerm is the term of the entry that its recovery has appended.
-	recoveryTerm raft.Term
 	// joinedAt is when it has begun to run and to reach the others, or 0.
 	joinedAt time.Duration
-	// overlooks is set if it acts like an earlier release, which does not notice the recoveries of the others.
-	overlooks bool
 }
 
 // RunRecoveries simulates an operator who recovers each survivor with the same voters, as users of other libraries do. The
@@ -52,10 +45,6 @@ func RunRecoveries(env Env) map[string]int {
 		}
 	}
 	w.await(makesProgress, "the recovered group elects a leader", func() bool { return r.winner != nil })
-	if r.isMisled {
-		// A survivor that knows its commit index refuses that leader, so the group may not commit.
-		return w.counts
-	}
 	w.awaitCommitAmong(early)
 	w.pass(election)
 
@@ -125,19 +114,13 @@ func (w *world) recoverEach(survivors []*machine) {
 	clear(w.previous)
 	w.recoveries = r
 	for _, m := range survivors {
-		s := &survivor{machine: m, last: m.disk.stored().Last}
-		r.survivors = append(r.survivors, s)
+		r.survivors = append(r.survivors, &survivor{machine: m, last: m.disk.stored().Last})
 		m.side = 1 + m.index
 		if w.draw.Chance(0.7) {
 			w.recoverStopped(m, peersOf(r.voters))
 		} else {
 			w.recoverRunning(m, peersOf(r.voters))
 		}
-		s.recoveryTerm = m.disk.stored().Last.Term
-	}
-	if w.draw.Chance(0.25) {
-		w.count("a survivor runs an earlier release")
-		r.survivors[0].overlooks = true
 	}
 }
 
@@ -202,13 +185,8 @@ func (w *world) join(m *machine) {
 // joinLate starts the remaining voters, after the recovered group has taken writes.
 func (w *world) joinLate(early, late []*machine) {
 	for _, m := range late {
-		switch s := w.recoveries.survivor(m); {
-		case s == nil:
-		// An earlier release may win however late it starts, so the operator empties such a survivor.
-		case w.Excuse(checkers.OlderRecovery, s.overlooks):
-			m.wipe(true)
 		// A second recovery usually gives the survivor the highest term.
-		case w.draw.Chance(0.7):
+		if w.recoveries.survivor(m) != nil && w.draw.Chance(0.7) {
 			w.recoverStopped(m, peersOf(w.recoveries.voters))
 		}
 	}
@@ -242,18 +220,4 @@ func (r *recoveries) survivor(m *machine) *survivor {
 		}
 	}
 	return nil
-}
-
-// hideRecovery removes the sender's recovery from a message of an election, if the receiver acts like an earlier release. Release 13
-// never compares the logs of two recovered members, and release 14 stops doing so after ten election timeouts.
-func (w *world) hideRecovery(to *machine, msg *raft.Message) {
-	if w.recoveries == nil {
-		return
-	}
-	switch msg.Body.(type) {
-	case *message.RequestVote, *message.RequestVoteReply, *message.AskMembers:
-		if s := w.recoveries.survivor(to); s != nil && s.overlooks && w.recoveries.winner == nil {
-			msg.Envelope.Recovered = 0
-		}
-	}
 }

@@ -3,7 +3,6 @@ package mistakes
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -39,15 +38,11 @@ func (w *world) checkElected(m *machine) {
 		case s.last.Less(own.last):
 			w.count("a shorter log loses")
 		case w.Now()-s.joinedAt < noticeTime:
-		case best.last.Less(s.last), best.last == s.last && best.recoveryTerm < s.recoveryTerm:
+		case best.last.Less(s.last):
 			best = s
 		}
 	}
-	if best.last == own.last {
-		return
-	}
-	r.isMisled = true
-	w.check(w.Excuse(checkers.OlderRecovery, own.overlooks && own.recoveryTerm > best.recoveryTerm), longestWins,
+	w.check(best == own, longestWins,
 		"m%d leads with a log up to %v, and m%d runs with a log up to %v", m.index, own.last, best.index, best.last)
 }
 

@@ -244,7 +244,6 @@ func (w *world) send(from *machine, msg *raft.Message) {
 			if _, ok := decoded.Body.(*message.HeartbeatReply); ok {
 				to.answered[from.ID] = w.Now()
 			}
-			w.hideRecovery(to, &decoded)
 			to.input(func(now time.Duration) { to.member.Receive(now, decoded) })
 			w.checkUnited(to)
 			w.checkOwnDeployment(from, to)

@@ -22,8 +22,8 @@ import (
 const recoverHelp = `For a group in which a majority of the voters has lost its data for good. Every acknowledged
 command that is not in the log of the chosen survivor is lost.
 
-Recover only ONE directory, the one with the longest log, and start the other survivors unchanged.
-If you recover only a shorter log, it overwrites the longer one.
+Recover the directory with the longest log, and start the other survivors unchanged. A voter with a
+longer log refuses the recovery, but is overwritten if it starts only after the election.
 
 1. Make sure that the lost members are stopped, and stay stopped: if they can still form a majority,
    there are two groups from then on. If one of their disks can be saved, save it instead.
@@ -468,7 +468,7 @@ func (r *recovery) String() string {
 		add("The longest log (*) is that of %s.", r.Survivor)
 	}
 	if ids := r.uncompared(); ids != "" {
-		add("It was NOT compared with the log of %s. A longer log there is overwritten, with its acknowledged commands.\n"+
+		add("It was NOT compared with the log of %s. A longer log there blocks the recovery, or is overwritten if its member starts late.\n"+
 			"Recover only ONE directory, the one whose last entry in raftctl dir status is the newest, and leave the others unchanged.", ids)
 	}
 	lines = append(lines, r.unusedLogs...)
