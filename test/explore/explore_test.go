@@ -23,14 +23,14 @@ var (
 
 func TestExplore(t *testing.T) {
 	slow.Test(t)
-	exploreAll(t, slices.Concat(smallWorlds, smallWitnessWorlds, smallReadWorlds, smallSkipWorlds, smallOfferWorlds), 50_000)
+	exploreAll(t, slices.Concat(smallWorlds, smallWitnessWorlds, smallReadWorlds, smallSkipWorlds, smallOfferWorlds, smallRecoveryWorlds), 50_000)
 }
 
 func TestExploreLarge(t *testing.T) {
 	if !*largeFlag && *stepsFlag == "" {
 		t.Skip("takes minutes: run it with -large, as .ci/run nightly does")
 	}
-	exploreAll(t, slices.Concat(largeWorlds, largeWitnessWorlds, largeReadWorlds, largeSkipWorlds, largeOfferWorlds), 5_000_000)
+	exploreAll(t, slices.Concat(largeWorlds, largeWitnessWorlds, largeReadWorlds, largeSkipWorlds, largeOfferWorlds, largeRecoveryWorlds), 5_000_000)
 }
 
 // exploreAll searches worlds, none of which should have more than so many states.

@@ -13,8 +13,8 @@ var ids = [...]raft.PeerID{"a", "b", "c", "d"}
 func peer(id raft.PeerID) raft.Peer { return raft.Peer{ID: id, Addr: string(id) + ":1"} }
 
 const (
-	maxTerm  = 6  // of any world
-	maxSteps = 32 // at least len(allSteps)
+	maxTerm  = 6  // of any world without forks
+	maxSteps = 36 // at least the number of allSteps without a kind, which come first
 )
 
 // situation is a state of the whole group: what the search visits.
@@ -67,6 +67,7 @@ func (e *explorer) firstStart() (p position) {
 		o := &options{neverFounds: id != "a" && !e.allMayFound, leases: e.leases}
 		o.witness = strings.Contains(e.witnesses, string(id))
 		o.followerCommit, o.lateVotes = e.followerCommit, e.lateVotes
+		o.forks = e.forks
 		o.noRelay, o.forwardOnly = e.noRelay, strings.Contains(e.forwardOnly, string(id))
 		if first.IsVoter(id) {
 			o.peers = first
@@ -83,14 +84,24 @@ func (e *explorer) put(p *position, i int, s *state) {
 	if p.states[i] == s || p.fault != "" {
 		return
 	}
+	if e.forks {
+		p.fault = p.past.forks.observe(p.states[i], s)
+	} else {
+		p.fault = e.safety.observe(&p.past, i, s)
+	}
 	p.states[i], p.members[i] = s, s.number
-	p.fault = e.safety.observe(&p.past, i, s)
 }
 
 // check returns what is wrong with a position, beyond what the move to it has shown.
 func (e *explorer) check(p *position) string {
 	if p.fault != "" {
 		return p.fault
+	}
+	if e.forks && e.safetyOnly {
+		return ""
+	}
+	if e.forks {
+		return e.liveness.checkForks(p.states[:e.members])
 	}
 	members, committed := p.states[:e.members], e.safety.histories[p.past.committed]
 	if fault := e.safety.checkReads(members, committed); fault != "" || e.safetyOnly {

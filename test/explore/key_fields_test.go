@@ -22,7 +22,7 @@ var omissions = []omission{
 		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
 		"core.extensions.lastReadable", "core.extensions.observer", "core.extensions.refused",
 		"core.extensions.refusals", "core.roleState.uncappedCommit", "core.follower.seen",
-		"core.roleState.toldRoom", "message.Heartbeat.WitnessRoom",
+		"core.founding.refusedAt", "core.roleState.toldRoom", "message.Heartbeat.WitnessRoom",
 	}},
 	{why: "instants and the numbers of writes count from it", fields: []string{
 		"explore.machine.now", "core.Core.now", "explore.machine.written",
@@ -84,7 +84,7 @@ var omissions = []omission{
 		unless: func(m *machine) bool { return len(m.requests) > 0 },
 		fields: []string{"core.Core.ballot"}},
 	{why: "it is left over from pre-votes, and only the first election goes by those",
-		unless: func(m *machine) bool { return len(m.requests) > 0 && m.disk.stored().Last.Term == 0 },
+		unless: func(m *machine) bool { return len(m.requests) > 0 && m.awaitsFirstLeader() },
 		fields: []string{"core.Core.previousBallot", "core.extensions.founding"}},
 	{why: "every read waits for a round of its own, and no change or lease goes by earlier ones",
 		unless: func(m *machine) bool { return m.options.leases || m.changing },

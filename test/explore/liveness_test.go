@@ -137,6 +137,9 @@ func (n network) applyCommandOf(leader *machine) bool {
 	if at.Index == 0 || leader.applied.Term != at.Term || leader.applied.Index < at.Index {
 		return false
 	}
+	if leader.options.forks {
+		return true // a member of another fork stays out
+	}
 	conf := leader.status().Configuration
 	return !slices.ContainsFunc(n, func(m *machine) bool {
 		_, member := conf.Peer(m.id)

@@ -65,7 +65,7 @@ type options struct {
 
 	noRelay, forwardOnly bool
 
-	followerCommit, lateVotes bool
+	followerCommit, lateVotes, forks bool
 }
 
 // start starts the member from its disk. Unfinished writes are lost.
@@ -222,6 +222,12 @@ func (m *machine) snapshot() raft.SnapshotMeta {
 	return s
 }
 
+// awaitsFirstLeader reports whether the log ends with the first peers, or with a recovery.
+func (m *machine) awaitsFirstLeader() bool {
+	last := m.disk.entries[max(len(m.disk.entries)-1, 0):]
+	return m.disk.stored().Last.Term == 0 || slices.ContainsFunc(configurations(last), func(c raft.Configuration) bool { return !c.Founded() })
+}
+
 func (m *machine) status() core.Status     { return m.member.Status() }
 func (m *machine) leads() bool             { return m.situation.Role == core.Leader }
 func (m *machine) deadline() time.Duration { return m.member.Deadline() }
@@ -246,6 +252,16 @@ func (m *machine) requestSkip() {
 func (m *machine) change(edits []message.Edit) {
 	m.changing = true
 	m.member.Change(m.now, 0, edits...)
+}
+
+// recoverStopped stops the member, does what node.Recover does, and starts the member again.
+func (m *machine) recoverStopped(term raft.Term, voters []raft.Peer) {
+	m.start()
+	m.drawFrom(fixedDraw(term - m.disk.hard.Term - 1))
+	must(0, m.member.ResetPeers(m.now, voters))
+	m.drawFrom(m.usualDraw())
+	m.carryOut()
+	m.start()
 }
 
 func (m *machine) setHeartbeat(interval time.Duration) {

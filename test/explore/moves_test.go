@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,12 +33,12 @@ func (m move) String() string {
 // successors calls visit with each position that a move within the world's bounds leads to.
 func (e *explorer) successors(p *position, visit func(move, *position)) {
 	for _, step := range allSteps {
-		from := *p
-		if !e.spend(&from, step) {
+		from, kind := *p, cmp.Or(step.kind, step)
+		if !e.spend(&from, kind) || (step.recoveryTerm != 0 && !e.takeRecoveryTerm(&from, step.recoveryTerm)) {
 			continue
 		}
 		e.eachMove(&from, step, func(m move) {
-			if only, limited := e.only[step]; limited && !strings.Contains(only, string(ids[m.who])) {
+			if only, limited := e.only[kind]; limited && !strings.Contains(only, string(ids[m.who])) {
 				return
 			}
 			e.play(&from, m, func(m move, next *position) {
@@ -69,7 +70,7 @@ func (e *explorer) eachMove(p *position, step *step, f func(move)) {
 		for j, whom := range p.states[:e.members] {
 			switch {
 			case ofTwo == (i == j):
-			case step == wait && i > 0:
+			case step.forAll && i > 0:
 			case step == arriveLate && e.states.messages[p.late].To != who.id:
 			case step.possible == nil || step.possible(who, whom):
 				f(move{step: step, who: i, whom: j})
@@ -81,19 +82,19 @@ func (e *explorer) eachMove(p *position, step *step, f func(move)) {
 // play calls visit for each moment at which a move may end. It stops at the first fault.
 func (e *explorer) play(p *position, m move, visit func(move, *position)) {
 	next, late := *p, int32(0)
-	switch m.step {
-	case wait:
+	switch {
+	case m.step.forAll:
 		for i, s := range p.states[:e.members] {
-			e.put(&next, i, e.states.play(wait, s, s, 0)[0].who)
+			e.put(&next, i, e.states.play(m.step, s, s, 0)[0].who)
 		}
 		visit(m, &next)
 		return
-	case campaign:
+	case m.step == campaign:
 		if e.playCampaign(&next, m.who) {
 			visit(m, &next)
 		}
 		return
-	case arriveLate:
+	case m.step == arriveLate:
 		next.late, late = 0, p.late
 	}
 	mayKeep := p.late == 0 && p.spent[slices.Index(allSteps, arriveLate)] == 0

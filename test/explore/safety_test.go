@@ -14,6 +14,7 @@ type past struct {
 	commitTerm uint8              // in which its last entry was committed
 	leaders    [maxTerm + 1]uint8 // by term: the member plus one; 0: there was none
 	reads      [len(ids)]readFloors
+	forks      forkPast
 }
 
 // history is a series of committed entries, from the first on.

@@ -16,6 +16,12 @@ type step struct {
 	name string
 	// free: a world has this step any number of times, unless it names a limit.
 	free bool
+	// forAll: the step happens to all members at once.
+	forAll bool
+	// kind is the step whose limit and takers apply to this one; nil: it has its own.
+	kind *step
+	// recoveryTerm is the term of the entry that the step appends, if it is one of [recoverySteps].
+	recoveryTerm raft.Term
 	// possible reports whether the step makes sense; nil: it always does.
 	possible func(who, whom *state) bool
 	do       func(*conversation)
@@ -24,13 +30,13 @@ type step struct {
 func (s *step) ofTwo() bool { return strings.Contains(s.name, "Y") }
 
 // allSteps are in the order in which the search tries them.
-var allSteps = []*step{
+var allSteps = append([]*step{
 	campaign, timeOut, ask, talk, finishWrite, command, handOver, keepLeading,
 	addD, addLearnerD, replaceCByD, removeA, replaceBByD, replaceWitness,
 	restart, hangDisk, wipe, rollBack, takeSnapshot, loseSnapshot, damageSnapshot,
 	loseStream, wait, loseMessage, arriveLate,
 	followerRead, olderCopyRead, recoverWith, skip, forward,
-}
+}, recoverySteps()...)
 
 // alone returns the action of a step in which one member gets one input.
 func alone(input func(*machine)) func(*conversation) {
@@ -79,7 +85,7 @@ var (
 		do: alone((*machine).keepLeading)}
 
 	// This is not a step by itself, but the cutting off of a conversation.
-	loseMessage = &step{free: true, possible: func(_, _ *state) bool { return false }}
+	loseMessage = &step{free: true, possible: never}
 
 	// A world with this step may keep back one message, which cuts its conversation off.
 	arriveLate = &step{name: "the late message reaches X",
@@ -180,8 +186,7 @@ func harmSnapshot(name string, harm func(*disk)) *step {
 
 // Steps for worlds with leases.
 var (
-	// This step happens to all members at once.
-	wait = &step{name: "half an election timeout passes",
+	wait = &step{name: "half an election timeout passes", forAll: true,
 		do: alone(func(m *machine) { m.now, m.waits = m.now+grain, m.waits+1 })}
 
 	loseStream = &step{name: "X loses the connection from its leader",

@@ -11,7 +11,7 @@ type world struct {
 	name    string
 	members int       // the first ones of ids
 	prefix  string    // a script that leads from the first start to where the search begins
-	terms   raft.Term // the last one, at most maxTerm
+	terms   raft.Term // the last one
 	steps   times     // after the prefix
 	only    takers
 	goals   []goal
@@ -28,6 +28,10 @@ type world struct {
 	lateVotes bool
 	// noRelay loses all relayed entries, so that a witness supplies a voter only as its leader.
 	noRelay bool
+	// forks replaces the paper's checks by those of recoveries_checks_test.go.
+	forks bool
+	// recoversFirst allows no recovery once a recovered group has acknowledged a write.
+	recoversFirst bool
 	// forwardOnly has the ids of the members whose stores can't hold a gap.
 	forwardOnly string
 }
