@@ -7,5 +7,5 @@
 // [Transport] spreads requests over the members, gives each write an idempotency key, and retries what is safe to retry.
 // [Follow] reads a feed, and continues on another member after a failure.
 //
-// The service is a program of package service, whose routes pass service.Key or service.Once to their commands.
+// The service is a program of package service.
 package client

@@ -52,6 +52,12 @@ func (o *outcome) isOwnRefusal() bool {
 	return h.Get(finalHeader) != "" || (h.Get(routeHeader) != "" && o.refusal.Error != "" && o.refusal.Changed == "")
 }
 
+// mayHideCommands reports whether the server has forbidden a retry although the body says that nothing has changed. The
+// route has then dropped the request's context, and has written a body that knows only of its last call.
+func (o *outcome) mayHideCommands() bool {
+	return o.refusal.Changed == "no" && o.response.Header.Get(finalHeader) != ""
+}
+
 // judge classifies an HTTP response: whether a retry may succeed, and whether the attempt certainly had no effect. head
 // contains the first bytes of the response's body.
 func judge(response *http.Response, head []byte) outcome {

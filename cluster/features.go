@@ -34,6 +34,7 @@ func (c *Cluster) recordLabels() map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, c.opts.Labels)
 	labels[versionLabel] = strconv.FormatUint(uint64(c.version), 10)
+	labels[requestKeysLabel] = "1"
 	if c.hasDeliveries() {
 		labels[feedsLabel] = "1"
 	}

@@ -32,7 +32,9 @@ type (
 // nodeInside is the private side of a [Node].
 type nodeInside struct {
 	// LastBackup is nil in a Host, which records one time for all of its groups.
-	LastBackup *datadir.LastBackup
+	LastBackup *datadir.StoredTime
+	// upgraded is nil in a Host too; see hostInside.Upgraded.
+	upgraded *datadir.StoredTime
 	// WantedVoters is how many voters the autopilot aims for. It is 0 without an autopilot.
 	WantedVoters atomic.Int32
 
@@ -127,7 +129,9 @@ func (i *nodeInside) RunQuery(
 
 // hostInside is the private side of a [Host].
 type hostInside struct {
-	LastBackup *datadir.LastBackup
+	LastBackup *datadir.StoredTime
+	// Upgraded is when a typed group or a cluster last had a member of release 15. Only release 15 needs it.
+	Upgraded *datadir.StoredTime
 	// Logger names the Host. Unlike the loggers of the Host's members, it suppresses no repeated lines.
 	Logger *slog.Logger
 
@@ -222,16 +226,11 @@ func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
 	}, nil
 }
 
-// noteCommand reports the end of a command to its HTTP request, which may be nil. once says whether a retry of that
-// request would be recognized. Package typed keeps its keys inside the commands, and makes that check itself.
-// noteCommand returns the error for the command's caller.
-func (n *Node) noteCommand(request *routecalls.Request, once bool, result Result, err error) error {
+// noteCommand reports the end of a command to its HTTP request, which may be nil. It returns the error for the command's caller.
+func (n *Node) noteCommand(request *routecalls.Request, result Result, err error) error {
 	request.NoteCommand(err)
 	if request == nil || n.typed != nil {
 		return err
-	}
-	if !once && raft.OutcomeOf(err) != raft.NotAppended {
-		request.NoteUnprotected()
 	}
 	if refusal, ok := result.Value.(error); ok {
 		request.NoteRefusal(refusal)

@@ -30,15 +30,31 @@ func (r *response) markRoute(status int) {
 		if !r.passesOnGroupFailure() {
 			r.Header().Set(routeHeader, "true")
 		}
+		if status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout && r.mayHideCommands() {
+			r.Header().Set(finalHeader, "true")
+		}
 	case status >= http.StatusMultipleChoices && r.route.Calls().Applied:
 		r.Header().Set(appliedHeader, "true")
 	}
 }
 
+// mayHideCommands reports whether a write has failed although no call with the request's context has failed or sent a command.
+// The route may have dropped that context. Its commands then have no key, and a retry would apply them again.
+func (r *response) mayHideCommands() bool {
+	calls := r.route.Calls()
+	return isWrite(r.request) && !calls.HasFailed && !calls.MayHaveChanged() && !calls.Idempotent
+}
+
+// isOfUnseenCall reports whether a write has failed in a call that lacks the request's context. Its route may have sent any
+// number of commands in the same way.
+func (r *response) isOfUnseenCall(err error) bool {
+	return r.request != nil && isWrite(r.request) && errors.As(err, new(*raft.Error)) && !r.route.Calls().HasFailed
+}
+
 // passesOnGroupFailure reports whether the route's last call has failed in a way that a retry can safely mend.
 func (r *response) passesOnGroupFailure() bool {
 	calls := r.route.Calls()
-	if calls.Failure == nil || (calls.Unprotected && !calls.Idempotent) {
+	if calls.Failure == nil {
 		return false
 	}
 	status, changed, _ := classify(calls.Failure)

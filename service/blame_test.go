@@ -95,7 +95,7 @@ func TestAPlainRoutesFailureIsBlamedOnItsSource(t *testing.T) {
 		}
 
 		g.Partition([]raft.PeerID{"n1"}, []raft.PeerID{"n2"}, []raft.PeerID{"n3"})
-		require.NotEmpty(t, run(command).Header().Get(routeHeader), "a retry might apply the command twice")
+		require.Empty(t, run(command).Header().Get(routeHeader), "a retry with a key is safe")
 		require.Empty(t, run(query).Header().Get(routeHeader))
 		require.Empty(t, run(command).Header().Get(routeHeader), "the command is not in the log")
 	})

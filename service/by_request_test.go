@@ -103,16 +103,15 @@ func TestByRequestRefusesABodyThatItCannotRead(t *testing.T) {
 func TestByRequestWorksWhileAMemberIsDown(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
-		g := newTables(t, true, 2)
-		g.byRequest = true
-		send := func(member int, key string) string { return sendWithKey(g.server(member), key, "POST", "/"+key, "") }
-		require.Equal(t, "200 0", send(0, "early"))
-		require.Equal(t, "200 0", send(1, "early"))
+		g := newTables(t, "durable", 2)
+		send := func(member int, key string) string { return sendWithKey(g.server(member), key, "POST", "/by-request/"+key, "") }
+		require.Equal(t, "200 [0]", send(0, "early"))
+		require.Equal(t, "200 [0]", send(1, "early"))
 
 		g.start(2)
 		time.Sleep(time.Minute)
-		require.Equal(t, "200 1", send(0, "complete"))
-		require.Equal(t, "200 1", send(1, "complete"))
+		require.Equal(t, "200 [1]", send(0, "complete"))
+		require.Equal(t, "200 [1]", send(1, "complete"))
 
 		_, err := g.nodes[1].Load().Snapshot(t.Context())
 		require.NoError(t, err)
@@ -128,7 +127,7 @@ func TestByRequestWorksWhileAMemberIsDown(t *testing.T) {
 			require.Equal(t, 2, result.Value)
 		}
 		for member := range 2 {
-			require.Equal(t, "200 1", send(member, "complete"))
+			require.Equal(t, "200 [1]", send(member, "complete"))
 		}
 	})
 }

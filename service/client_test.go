@@ -73,7 +73,7 @@ func (u *unreliable) RoundTrip(r *http.Request) (*http.Response, error) {
 	return serve(), nil
 }
 
-// writeUnreliably sends writes to a route that passes on their keys, or ignores them. It returns how many have succeeded,
+// writeUnreliably sends writes to a route that passes on their keys, or leaves that to the server. It returns how many have succeeded,
 // and one that was applied twice, lost, or applied although the client was told otherwise.
 func writeUnreliably(t *testing.T, seed uint64, route, dropHeader string) (succeeded int, mistake error) {
 	// The table could not hold the keys of all writes.
@@ -133,23 +133,15 @@ func writeUnreliably(t *testing.T, seed uint64, route, dropHeader string) (succe
 const keptForAMinute = "kept for a minute"
 
 func TestTheClientsWritesAreAppliedOnce(t *testing.T) {
-	for seed := range uint64(3) {
-		succeeded, mistake := writeUnreliably(t, seed, "keyed", "")
-		require.NoError(t, mistake)
-		require.Equal(t, 60, succeeded, "seed %d", seed)
+	for _, route := range []string{"keyed", "keyless"} {
+		for seed := range uint64(3) {
+			succeeded, mistake := writeUnreliably(t, seed, route, "")
+			require.NoError(t, mistake)
+			require.Equal(t, 60, succeeded, "%s, seed %d", route, seed)
+		}
+		_, mistake := writeUnreliably(t, 0, route, keptForAMinute)
+		require.Error(t, mistake)
 	}
-	_, mistake := writeUnreliably(t, 0, "keyed", keptForAMinute)
-	require.Error(t, mistake)
-}
-
-func TestARouteThatIgnoresKeysAppliesNoRetry(t *testing.T) {
-	for seed := range uint64(3) {
-		succeeded, mistake := writeUnreliably(t, seed, "ignoring", "")
-		require.NoError(t, mistake)
-		require.Greater(t, succeeded, 20, "seed %d", seed)
-	}
-	_, mistake := writeUnreliably(t, 0, "ignoring", retryHeader)
-	require.Error(t, mistake)
 }
 
 func TestRefusalByAStartingMemberDoesNotCountAsAnAttempt(t *testing.T) {

@@ -7,7 +7,7 @@
 //	flag.Parse()
 //	err := service.Run(context.Background(), config, app, func(n *node.Node, mux *http.ServeMux) {
 //		mux.HandleFunc("POST /jobs", func(w http.ResponseWriter, r *http.Request) {
-//			job, err := enqueue.Do(r.Context(), n, r.FormValue("payload"), service.Key(r, ""))
+//			job, err := enqueue.Do(r.Context(), n, r.FormValue("payload"))
 //			service.Reply(w, job, err)
 //		})
 //	})

@@ -54,7 +54,7 @@ func Example() {
 	defer stop()
 	err = service.Run(ctx, config, app, func(n *node.Node, mux *http.ServeMux) {
 		mux.HandleFunc("POST /shows/{show}", func(w http.ResponseWriter, r *http.Request) {
-			seat, err := buy.Do(r.Context(), n, r.PathValue("show"), service.Key(r, ""))
+			seat, err := buy.Do(r.Context(), n, r.PathValue("show"))
 			service.Reply(w, seat, err)
 		})
 		go func() {

@@ -6,20 +6,24 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Key returns the [typed.Key] for a request's header Idempotency-Key, so that all requests with one
-// key are applied once. A request without a key, or with an empty one, is applied each time.
+// Key returns the [typed.Key] for a request's header Idempotency-Key, within a scope:
 //
 //	job, err := enqueue.Do(r.Context(), n, payload, service.Key(r, user))
 //
-// Keys are unique within their scope. Pass the user whom you have authenticated, so that no client can get another's
-// result by guessing its key. Pass "" if all clients trust each other.
+// Most routes don't need it, because a [Server] gives the request's key to each command that has none. Pass the user whom you have
+// authenticated if callers are identified by something other than the headers Authorization, Cookie and X-Api-Key, or if those
+// may change between attempts. With Key, no credentials are compared, so the scope "" suits only clients that trust each other.
+// Commands that each have their own scope, such as user+"/debit", may run side by side.
+//
+// A request without a key, or with an empty one, is applied each time.
 //
 // The key may be quoted, as in the IETF's draft, or bare: "k1" and k1 are the same. In the empty scope, a bare key is
-// the same as typed.Key of the header. If an upgrade changes the scope or the form of keys, a request that is retried
-// across that upgrade is applied again.
+// the same as typed.Key of the header. If an upgrade of the program adds or removes Key, or changes the scope, a request that is
+// retried across that upgrade is applied again.
 //
 // If the header Idempotency-Expires has an HTTP date, the key is a [typed.ExpiringKey].
 func Key(r *http.Request, scope string) typed.DoOption { return typed.ExpiringKey(scopedKey(r, scope)) }
@@ -30,11 +34,24 @@ func scopedKey(r *http.Request, scope string) (key string, expires time.Time) {
 		// NUL is a safe separator: no key can contain it, because net/http rejects it in headers.
 		key = scope + "\x00" + key
 	}
-	if date := r.Header.Get(expiresHeader); date != "" {
-		// Ignore an invalid date. The only effect is that the group remembers the idempotency key for longer.
+	return key, parseExpiry(r.Header.Get(expiresHeader))
+}
+
+// parseExpiry ignores an invalid date. The only effect is that the group remembers the idempotency key for longer.
+func parseExpiry(date string) (expires time.Time) {
+	if date != "" {
 		expires, _ = http.ParseTime(date)
 	}
-	return key, expires
+	return expires
+}
+
+// clientOf reads the headers of a write with a key. Call it before the route, because middleware may delete credentials.
+func clientOf(r *http.Request) routecalls.Client {
+	h := r.Header
+	return routecalls.Client{
+		Key: requestKey(r), Expires: h.Get(expiresHeader), ParseExpiry: parseExpiry, IsRetry: h.Get(retryHeader) != "",
+		Credentials: [...][]string{h["Authorization"], h["Cookie"], h["X-Api-Key"]},
+	}
 }
 
 // These headers accompany Idempotency-Key. docs/internals/FORMAT.md describes them.
@@ -58,9 +75,9 @@ func requestKey(r *http.Request) string {
 	return key
 }
 
-func isWriteWithKey(r *http.Request) bool {
-	return r.Method != http.MethodGet && r.Method != http.MethodHead && requestKey(r) != ""
-}
+func isWrite(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
+
+func isWriteWithKey(r *http.Request) bool { return isWrite(r) && requestKey(r) != "" }
 
 // quotedKey matches a string as defined by RFC 8941, with optional parameters.
 var (

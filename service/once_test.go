@@ -1,16 +1,14 @@
 package service
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,8 +26,8 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 var retrySeeds = flag.Uint64("retry-seeds", 4, "how many seeds TestRetriesUnderFaults plays with each state machine")
@@ -87,20 +85,19 @@ func (m storedTable) ApplyBatch(b *fsm.Batch) error {
 
 // tables is a group of three members, each with a table.
 type tables struct {
-	t       *testing.T
-	durable bool
-	dir     string
-	network *transport.Network
-	nodes   [3]atomic.Pointer[node.Node]
-	tables  [3]*table
-	full    [3]atomic.Bool
-	// byRequest makes the route use ByRequest, with another command for each attempt.
-	byRequest bool
-	attempts  atomic.Int64
+	t *testing.T
+	// machine is "plain", "durable" or "typed".
+	machine  string
+	dir      string
+	network  *transport.Network
+	nodes    [3]atomic.Pointer[node.Node]
+	tables   [3]*table
+	full     [3]atomic.Bool
+	attempts atomic.Int64
 }
 
-func newTables(t *testing.T, durable bool, running int) *tables {
-	g := &tables{t: t, durable: durable, dir: t.TempDir(), network: transport.NewNetwork(1)}
+func newTables(t *testing.T, machine string, running int) *tables {
+	g := &tables{t: t, machine: machine, dir: t.TempDir(), network: transport.NewNetwork(1)}
 	t.Cleanup(func() {
 		for i := range g.nodes {
 			g.stop(i)
@@ -114,15 +111,18 @@ func newTables(t *testing.T, durable bool, running int) *tables {
 }
 
 func (g *tables) start(i int) {
-	if !g.durable || g.tables[i] == nil {
+	if g.machine != "durable" || g.tables[i] == nil {
 		g.tables[i] = &table{}
 	}
 	p := peerNumber(i)
 	o := node.Options{ID: p.ID, Dir: filepath.Join(g.dir, string(p.ID)), Peers: []raft.Peer{peerNumber(0), peerNumber(1), peerNumber(2)},
 		Transport: g.network.Transport(p.Addr), StateMachine: g.tables[i], Logger: quiet, ElectionTimeout: 3 * time.Second}
 	o.Snapshot.Entries, o.Snapshot.TrailingEntries = 25, -1
-	if g.durable {
+	switch g.machine {
+	case "durable":
 		o.StateMachine = storedTable{g.tables[i], &g.full[i]}
+	case "typed":
+		o.StateMachine = tableApp.NewMachine()
 	}
 	n, err := node.Start(o)
 	require.NoError(g.t, err)
@@ -154,61 +154,113 @@ func (g *tables) strike(chance *rand.Rand) (lostResults bool) {
 	}
 	g.network.Heal()
 	g.full[i].Store(false)
-	return fault == crash && g.durable
+	return fault == crash && g.machine == "durable"
+}
+
+// routeRows has the routes of a history, each with the suffixes of the rows that it adds. All but the first two pass no key.
+var routeRows = map[string][]string{
+	"scoped": {""}, "by-request": {""}, "keyless": {""}, "in-order": {"/1", "/2", "/3"}, "side-by-side": {"/1", "/2", "/3"},
+	"refused": {refusedRow},
+}
+
+// add sends one command of the route that the request's path begins with.
+func (g *tables) add(n *node.Node, r *http.Request, row string) (int, error) {
+	var key typed.DoOption
+	var once []node.ApplyOption
+	switch {
+	case strings.HasPrefix(row, "/by-request/"):
+		row = fmt.Sprint(row, "\n", g.attempts.Add(1))
+		fallthrough
+	case strings.HasPrefix(row, "/scoped/"):
+		key, once = Key(r, "ann"), append(once, Once(r, "ann"))
+	}
+	if g.machine == "typed" {
+		return addRow.Do(r.Context(), n, row, key)
+	}
+	result, err := n.Apply(r.Context(), []byte(row), once...)
+	position, _ := result.Value.(int)
+	return position, err
+}
+
+// serve runs one of the routeRows, and replies with the positions of its rows.
+func (g *tables) serve(n *node.Node, w http.ResponseWriter, r *http.Request) {
+	route := strings.Split(r.URL.Path, "/")[1]
+	suffixes := routeRows[route]
+	positions, errs := make([]int, len(suffixes)), make([]error, len(suffixes))
+	var commands sync.WaitGroup
+	for i, suffix := range suffixes {
+		commands.Go(func() {
+			if route == "side-by-side" {
+				time.Sleep(rand.N(time.Millisecond))
+			}
+			positions[i], errs[i] = g.add(n, r, r.URL.Path+suffix)
+		})
+		if route != "side-by-side" {
+			commands.Wait()
+			if errs[i] != nil {
+				break
+			}
+		}
+	}
+	commands.Wait()
+	Reply(w, positions, cmp.Or(errs...))
 }
 
 func (g *tables) server(i int) http.Handler {
-	s := &Server{streams: g.t.Context(), config: Config{RequestTimeout: 5 * time.Second}}
-	route := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		command := []byte(r.URL.Path)
-		if g.byRequest {
-			command = fmt.Append(command, "\n", g.attempts.Add(1))
-		}
-		result, err := node.Result{}, errStarting
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s := &Server{streams: g.t.Context(), config: Config{RequestTimeout: 5 * time.Second}}
 		if n := g.nodes[i].Load(); n != nil {
-			result, err = n.Apply(r.Context(), command, Once(r, "ann"))
+			route := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { g.serve(n, w, r) })
+			if strings.HasPrefix(r.URL.Path, "/by-request/") {
+				route = ByRequest(route)
+			}
+			s.routes.Store(new(http.Handler(route)))
 		}
-		Reply(w, result.Value, err)
+		s.handler().ServeHTTP(w, r)
 	})
-	if g.byRequest {
-		route = ByRequest(route)
+}
+
+func (g *tables) rows(ctx context.Context, i int) ([]string, error) {
+	if g.machine == "typed" {
+		return allRows.Do(ctx, g.nodes[i].Load(), struct{}{})
 	}
-	s.routes.Store(new(http.Handler(route)))
-	return s.handler()
+	return node.Query(ctx, g.nodes[i].Load(), g.tables[i].all)
 }
 
 // Requests and answers are lost or come minutes late, while members restart, crash, are cut off and lack room. With odd
-// seeds one member starts late. A seed fixes the faults, but not
-// the client's jitter, so a replay takes several runs. With every fourth seed, retries are recognized by their requests.
+// seeds one member starts late. A seed fixes the faults and the route of each write, but not
+// the client's jitter, so a replay takes several runs. The typed program has no options.
 func TestRetriesUnderFaults(t *testing.T) {
 	slow.Test(t)
-	for _, machine := range []string{"plain", "durable"} {
+	for _, machine := range []string{"plain", "durable", "typed"} {
 		for seed := range *retrySeeds {
 			t.Run(fmt.Sprint(machine, "/seed=", seed), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) { playRetries(t, seed, machine == "durable") })
+				bubble.Test(t, func(t *testing.T) { playRetries(t, seed, machine) })
 			})
 		}
 	}
 }
 
-func playRetries(t *testing.T, seed uint64, durable bool) {
+func playRetries(t *testing.T, seed uint64, machine string) {
 	replay := fmt.Sprintf("replay: go test ./service -run '%s$' -retry-seeds %d -count 20", t.Name(), seed+1)
-	g, chance := newTables(t, durable, 3-int(seed%2)), rand.New(rand.NewPCG(seed, 0))
-	if seed%4 == 2 {
-		g.byRequest = true
-	}
+	g, chance := newTables(t, machine, 3-int(seed%2)), rand.New(rand.NewPCG(seed, 0))
 	way := &unreliable{chance: rand.New(rand.NewPCG(seed, 1)), servers: map[string]http.Handler{"n0": g.server(0), "n1": g.server(1), "n2": g.server(2)}}
 	members := client.New("http://n0", "http://n1", "http://n2")
 	members.Base = way
+	routes := []string{"scoped", "keyless", "in-order", "side-by-side", "by-request"}
+	if machine == "typed" {
+		routes[len(routes)-1] = "refused"
+	}
 
-	const writes = 70
 	var callers sync.WaitGroup
-	var positions [writes]int
-	var errs [writes]error
+	writes := make([]retriedWrite, 70)
 	for i := range writes {
+		w := &writes[i]
+		w.route = routes[chance.IntN(len(routes))]
+		w.path = fmt.Sprint("/", w.route, "/", i)
 		callers.Go(func() {
 			time.Sleep(time.Duration(i/2) * 2 * time.Second)
-			positions[i], errs[i] = client.Call[int](t.Context(), &http.Client{Transport: members}, "POST", fmt.Sprint("/", i), nil)
+			w.positions, w.err = client.Call[[]int](t.Context(), &http.Client{Transport: members}, "POST", w.path, nil)
 		})
 	}
 	if seed%2 == 1 {
@@ -227,34 +279,59 @@ func playRetries(t *testing.T, seed uint64, durable bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for member := range g.nodes {
-		rows, err := node.Query(ctx, g.nodes[member].Load(), g.tables[member].all)
+		rows, err := g.rows(ctx, member)
 		require.NoError(t, err, replay)
 		require.Len(t, slices.Compact(slices.Sorted(slices.Values(rows))), len(rows), "a write was applied twice; "+replay)
-		unanswered := 0
-		for i, err := range errs {
-			position := slices.Index(rows, fmt.Sprint("/", i))
-			switch failure, _ := errors.AsType[*client.StatusError](err); {
-			case err == nil:
-				require.Equal(t, position, positions[i], "the result of write %d; %s", i, replay)
-			case failure != nil && failure.Changed == "yes":
-				require.True(t, lostResults && position >= 0, "write %d: %v; %s", i, err, replay)
-			case errors.Is(err, client.ErrNotApplied):
-				require.Negative(t, position, "write %d: %v; %s", i, err, replay)
-				unanswered++
-			default:
-				require.NotContains(t, err.Error(), raft.ErrKeyReused.Error(), "the retry of write %d; %s", i, replay)
-				unanswered++
+		var unanswered []error
+		for _, w := range writes {
+			if !w.check(t, rows, lostResults, fmt.Sprintf("%s: %v; %s", w.path, w.err, replay)) {
+				unanswered = append(unanswered, w.err)
 			}
 		}
-		require.Less(t, unanswered, writes/4, "%v; %s", errors.Join(errs[:]...), replay)
+		require.Less(t, len(unanswered), len(writes)/4, "%v; %s", errors.Join(unanswered...), replay)
 	}
+}
+
+// retriedWrite is a call of package client, and its answer.
+type retriedWrite struct {
+	route, path string
+	positions   []int
+	err         error
+}
+
+// check compares the answer with a member's rows. It reports whether the caller has learned the outcome.
+func (w retriedWrite) check(t *testing.T, rows []string, lostResults bool, about string) (isAnswered bool) {
+	var positions []int
+	for _, suffix := range routeRows[w.route] {
+		positions = append(positions, slices.Index(rows, w.path+suffix))
+	}
+	isApplied := slices.Max(positions) >= 0
+	require.False(t, w.route == "refused" && isApplied, "a refused command was not rolled back; %s", about)
+	switch failure, _ := errors.AsType[*client.StatusError](w.err); {
+	case w.err == nil:
+		require.Equal(t, positions, w.positions, about)
+	case w.route == "refused" && strings.Contains(w.err.Error(), errNoRow.Error()):
+	case failure != nil && failure.Changed == "yes":
+		require.True(t, lostResults && isApplied, about)
+	case errors.Is(w.err, client.ErrNotApplied):
+		require.False(t, isApplied, about)
+		return false
+	case strings.Contains(w.err.Error(), raft.ErrKeyReused.Error()):
+		// A goroutine may start too late to match its command of an earlier attempt.
+		require.Equal(t, "side-by-side", w.route, about)
+		require.ErrorContains(t, w.err, "a key of its own", about)
+		return false
+	default:
+		return false
+	}
+	return true
 }
 
 func TestAKeyKeepsItsResultAndIsNeverCalledUnchanged(t *testing.T) {
 	slow.Test(t)
 	for running := 2; running <= 3; running++ {
 		bubble.Test(t, func(t *testing.T) {
-			g := newTables(t, true, running)
+			g := newTables(t, "durable", running)
 			apply := func(command string, once node.ApplyOption) (node.Result, error) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
@@ -289,46 +366,10 @@ func TestAKeyKeepsItsResultAndIsNeverCalledUnchanged(t *testing.T) {
 	}
 }
 
-func TestARouteThatIgnoresItsKeyGetsOneWarning(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		plain, notes := rafttest.New(t, 1, func() fsm.StateMachine { return &table{} }), rafttest.New(t, 1, bulletins.NewMachine)
-		ignoring := func(w http.ResponseWriter, r *http.Request) {
-			result, err := plain.Node("n1").Apply(r.Context(), []byte("row"))
-			Reply(w, result.Value, err)
-		}
-		mux := http.NewServeMux()
-		mux.HandleFunc("POST /ignoring/{id}", ignoring)
-		mux.HandleFunc("POST /keyless", ignoring)
-		mux.HandleFunc("POST /declared", Idempotent(ignoring))
-		mux.HandleFunc("POST /once", func(w http.ResponseWriter, r *http.Request) {
-			result, err := plain.Node("n1").Apply(r.Context(), []byte("row"), Once(r, ""))
-			Reply(w, result.Value, err)
-		})
-		mux.HandleFunc("POST /typed", Idempotent(func(w http.ResponseWriter, r *http.Request) {
-			result, err := pinNote.Do(r.Context(), notes.Node("n1"), "note")
-			Reply(w, result, err)
-		}))
-		var log bytes.Buffer
-		s := &Server{streams: t.Context()}
-		s.config.Node.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		s.routes.Store(new(http.Handler(mux)))
-		for _, path := range []string{"/ignoring/1", "/ignoring/2", "/keyless", "/declared", "/once", "/typed"} {
-			w, r := httptest.NewRecorder(), httptest.NewRequest("POST", path, nil)
-			if path != "/keyless" {
-				r.Header = http.Header{"Idempotency-Key": {"k"}, retryHeader: {"true"}}
-			}
-			s.handler().ServeHTTP(w, r)
-			require.Equal(t, 200, w.Code, path)
-		}
-		require.Equal(t, 1, strings.Count(log.String(), "\n"), log.String())
-		require.Regexp(t, `service.Once.*service.Idempotent.*route="POST /ignoring/{id}"`, log.String())
-	})
-}
-
 func TestOneFullDatabaseFailsNoWriteThroughAnotherMember(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
-		g := newTables(t, true, 3)
+		g := newTables(t, "durable", 3)
 		leader := slices.IndexFunc([]int{0, 1, 2}, func(i int) bool { return g.nodes[i].Load().Status().Role == node.Leader })
 		g.full[leader].Store(true)
 		defer g.full[leader].Store(false)

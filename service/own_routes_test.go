@@ -19,13 +19,15 @@ func TestARoutesOwnRefusalReachesTheCallerAfterOneRun(t *testing.T) {
 	behindBalancer(t, func(t *testing.T, b *balanced) {
 		var runs atomic.Int32
 		statuses := map[string]int{"a": 429, "b": 502, "c": 503, "d": 504}
-		b.handle("POST /refuse/{status}", func(w http.ResponseWriter, r *http.Request) {
+		refuse := func(w http.ResponseWriter, r *http.Request) {
 			if runs.Add(1) == 1 {
 				body, _ := io.ReadAll(r.Body)
 				w.Header().Set("Retry-After", "1")
 				http.Error(w, string(body), statuses[r.PathValue("status")])
 			}
-		})
+		}
+		b.handle("POST /refuse/{status}", Idempotent(refuse))
+		b.handle("POST /undeclared/{status}", refuse)
 		c := b.client()
 		for name, status := range statuses {
 			for body, want := range map[string]int{
@@ -37,6 +39,11 @@ func TestARoutesOwnRefusalReachesTheCallerAfterOneRun(t *testing.T) {
 			} {
 				runs.Store(0)
 				require.Equal(t, want, statusOf(c.Post("/refuse/"+name, "", strings.NewReader(body))), body)
+
+				// This route may have sent commands without the request's context.
+				runs.Store(0)
+				statusOf(c.Post("/undeclared/"+name, "", strings.NewReader(body)))
+				require.Equal(t, status == 429 && want == 200, runs.Load() > 1, "%d %s", status, body)
 			}
 		}
 	})

@@ -330,7 +330,7 @@ func TestAStateMachinesRefusalDoesNotHideAnotherCommand(t *testing.T) {
 
 func TestTheClientAppliesACommandOnceIfALaterCallFails(t *testing.T) {
 	for name, c := range map[string]struct{ sendsKey, usesKey bool }{
-		"no key": {false, true}, "a key": {true, true}, "an ignored key": {true, false},
+		"no key": {false, true}, "a key": {true, true}, "the request's key": {true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

@@ -62,6 +62,11 @@ type Backend interface {
 // program's routes beside them. [Run] has one. A program with its own main calls
 // [Config.ListenHTTP] first, then starts its member or Host, and then calls [Server.HandleAdmin]
 // and [Server.Serve].
+//
+// A Server applies all writes with one Idempotency-Key once, and gives each the first result. To that end, it gives that key to
+// each command that has the request's context and no key of its own; see [Key] and [Idempotent]. Such commands go to their
+// group one at a time, even if the route sends them side by side or with [node.Node.SubmitWait]. A retry with other commands,
+// or with another Authorization, Cookie or X-Api-Key, fails with raft.ErrKeyReused.
 type Server struct {
 	config   Config
 	url      url.URL // base URL of the admin routes
@@ -76,7 +81,6 @@ type Server struct {
 	readiness     readiness
 	attempts      attempts
 	identity      identity
-	keyWarnings   keyWarnings
 	// streams is canceled at shutdown, to end streaming responses.
 	streams    context.Context
 	endStreams context.CancelFunc
@@ -246,7 +250,9 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		wasEncoded: r.Header.Get("Content-Encoding") != ""}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
-	w.route.Retry = isRetry(r)
+	if w.keyed {
+		w.route.Client = clientOf(r)
+	}
 	r = r.WithContext(routecalls.WithRequest(ctx, &w.route))
 	w.request = r
 	if r.ContentLength != 0 {
@@ -258,7 +264,6 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)
 	}
 	serveCopy(*h, w, r)
-	s.warnIfKeyIgnored(w)
 }
 
 func (c *Config) requestContext(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -45,7 +45,8 @@ func Command[S, A, R any](
 //
 // An error that the command's own function returns matches [ErrRefused]. For any other error, [raft.OutcomeOf] says
 // whether the command may have been applied. With a [Key] it is always safe to call Do again, and Do itself retries
-// when the leader changes. Without a key, Do never sends a command a second time.
+// when the leader changes. Without a key, Do never sends a command a second time. In a route of package service, the
+// command has the key of the request, if there is one.
 //
 // OutcomeOf describes only this call of Do. Even if it returns [raft.NotAppended], an earlier call with the same key
 // may have been applied.

@@ -23,10 +23,18 @@ func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, 
 	request := routecalls.RequestOf(ctx)
 	request.BeginCommand()
 	defer request.EndCommand()
-	err := m.doOrFallBack(ctx, to, arg, o, result)
+	var err error
+	group := m.keyTarget(request, to, o)
+	if group != nil {
+		err = request.SendWithKey(ctx, group, func(key routecalls.Key) error {
+			return m.doOrFallBack(ctx, to, arg, o.withRequestKey(key), result)
+		})
+	} else {
+		err = m.doOrFallBack(ctx, to, arg, o, result)
+	}
 	request.NoteCommand(err)
 	err = request.NoteOutcome(err)
-	if o.key != "" {
+	if o.key != "" || group != nil {
 		return request.Link(callerr.Unchecked(err, callerr.ErrKeyUnchecked))
 	}
 	return err
@@ -40,6 +48,7 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if err == nil && c.Keyed && m.hasRandom {
 		err = m.addRequestHash(&c)
 	}
+	addCaller(&c, o.caller)
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
@@ -53,9 +62,6 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	}
 	if c.Keyed {
 		return m.doOnce(ctx, to, c, o, result)
-	}
-	if routecalls.IsRetry(ctx) {
-		return applying.fail(m, raft.Unknown, "%w", callerr.ErrKeyIgnored)
 	}
 	return m.attempt(ctx, to, c, o, result)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // DoOption is an option of [CommandOf.Do].
@@ -16,8 +17,10 @@ type DoOption struct {
 	key string
 	// expires is when the idempotency key expires, in Unix milliseconds, or 0 if the caller has set no expiry.
 	expires int64
-	term    raft.Term
-	index   *raft.Index
+	// caller is zero unless the key is that of an HTTP request; see routecalls.Key.
+	caller wire.Hash
+	term   raft.Term
+	index  *raft.Index
 }
 
 // Key sets an idempotency key. The command is applied only once, however often and on whichever member it is called
@@ -32,7 +35,8 @@ type DoOption struct {
 // log is compacted, and in the snapshots and backups that are taken while the group remembers the key.
 //
 // A key is any string, such as one from crypto/rand.Text. The empty string means no key. All callers of a group share
-// one namespace of keys, so use service.Key for a key that a client has sent.
+// one namespace of keys, so don't pass a key that a client has sent. In a route of package service, a command
+// without a key gets that of the request.
 func Key(key string) DoOption {
 	// Warn about a key that ends in a colon. The caller has probably built it as user + ":" + requestID, with an empty
 	// request ID. Still use the key: it may be intentional, and ignoring it would let retries be applied twice.
@@ -47,7 +51,7 @@ var warnedOfKey atomic.Bool
 
 // ExpiringKey is like [Key], for a caller that stops retrying by a certain time. The group forgets the key soon after
 // that time instead of after an hour, so it can accept keys at a much higher rate. All attempts must have the same
-// expiry. service.Key returns this option for the requests of package client.
+// expiry. Package service uses such keys for the requests of package client.
 //
 // The expiry is compared with the timestamp of the command's log entry. A late command whose key is no longer known
 // does not run. It fails with the outcome raft.Unknown, because an earlier attempt may have run. So a wrong clock or a

@@ -129,7 +129,8 @@ func TestANewCommandWaitsForTheLastMember(t *testing.T) {
 func TestTheGateRefusesOtherBytesAndIgnoresLaterSchemas(t *testing.T) {
 	s := newShops()
 	own, check := bridge.GateOf("n1", s.app1.NewMachine())
-	golden(t, "schema-level-3", []byte(own))
+	golden(t, "schema-level-4", []byte(own))
+	require.NoError(t, check(s.order1.Encode(order1{"tea", 1}), string(must(os.ReadFile("testdata/v1/schema-level-3"))), 0))
 	require.NoError(t, check([]byte(bridge.Release), string(must(os.ReadFile("testdata/v1/schema-release-8"))), 0))
 	earlier := schemaOfRelease7()
 	require.NoError(t, check(s.order1.Encode(order1{"tea", 1}), earlier, 0))

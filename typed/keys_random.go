@@ -5,7 +5,6 @@ import (
 	"reflect"
 
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
@@ -102,16 +101,16 @@ func (m *method) addRequestHash(c *wire.Envelope) (err error) {
 
 // recallRandom returns the stored reply if the request was applied in the other of its two forms, with or without its
 // hash. Otherwise it returns nil. The idempotency key must be known.
-func (m *method) recallRandom(t *keytable.Store, key wire.Hash, arg []byte) []byte {
+func (m *method) recallRandom(key storedKey, arg []byte) []byte {
 	if !m.hasRandom {
 		return nil
 	}
 	whole := wire.Envelope{Name: []byte(m.name), Arg: arg}
-	if reply := t.Recall(key, whole.Fingerprint()); reply[0] != wire.ReplyReused {
+	if reply := key.recall(whole.Fingerprint()); reply[0] != wire.ReplyReused {
 		return reply
 	}
 	if request, err := m.requestHash(arg); err == nil {
-		if reply := t.Recall(key, request); reply[0] != wire.ReplyReused {
+		if reply := key.recall(request); reply[0] != wire.ReplyReused {
 			return reply
 		}
 	}

@@ -3,6 +3,7 @@ package typed
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -33,6 +34,8 @@ type machine struct {
 	checkpoints *checkpoint.Writer
 	// storedLife is the group's ID in the checkpoint that the disk had at the start, or 0.
 	storedLife uint64
+	// hasRelease15 follows the gate's field of that name, once the member has recorded the time of a change.
+	hasRelease15 atomic.Bool
 
 	// These fields serve metrics and health checks, which never wait for the state's lock.
 	meter      callMeter

@@ -79,18 +79,38 @@ func (m *method) inherit(list []predecessor) error {
 	return nil
 }
 
-// inheritedReply returns the stored reply if this request was already applied as an older command that m [Replaces].
-// Otherwise it returns nil. The answer may differ between releases, which is safe because no state changes.
-func (m *method) inheritedReply(t *keytable.Store, key wire.Hash, arg []byte) []byte {
+// storedKey is a known idempotency key, as one caller may look it up.
+type storedKey struct {
+	table *keytable.Store
+	// caller is zero unless the key is that of an HTTP request; see [addCaller].
+	key, caller wire.Hash
+}
+
+func (k storedKey) recall(fingerprint wire.Hash) []byte {
+	return k.table.Recall(k.key, xor(fingerprint, k.caller))
+}
+
+// earlierReply returns the stored reply to another form of the command c, or nil. The key of c must be known. m may be nil.
+func (m *method) earlierReply(t *keytable.Store, c *wire.Envelope) []byte {
 	if m == nil {
 		return nil
 	}
-	if reply := m.recallRandom(t, key, arg); reply != nil {
+	reply := m.inheritedReply(storedKey{table: t, key: c.Key}, c.Arg)
+	if reply == nil && c.HasRequest {
+		reply = m.inheritedReply(storedKey{t, c.Key, m.callerOf(c)}, c.Arg)
+	}
+	return reply
+}
+
+// inheritedReply returns the stored reply if this request was already applied as an older command that m [Replaces].
+// Otherwise it returns nil. The answer may differ between releases, which is safe because no state changes.
+func (m *method) inheritedReply(key storedKey, arg []byte) []byte {
+	if reply := m.recallRandom(key, arg); reply != nil {
 		return reply
 	}
 	if released, ok := m.withZeros(arg); ok {
 		earlier := wire.Envelope{Name: []byte(m.name), Arg: released}
-		if reply := t.Recall(key, earlier.Fingerprint()); reply[0] != wire.ReplyReused {
+		if reply := key.recall(earlier.Fingerprint()); reply[0] != wire.ReplyReused {
 			return reply
 		}
 	}
@@ -100,9 +120,9 @@ func (m *method) inheritedReply(t *keytable.Store, key wire.Hash, arg []byte) []
 			continue
 		}
 		earlier := wire.Envelope{Name: []byte(p.name), Arg: converted}
-		reply := t.Recall(key, earlier.Fingerprint())
+		reply := key.recall(earlier.Fingerprint())
 		if reply[0] == wire.ReplyReused {
-			reply = p.inheritedReply(t, key, converted)
+			reply = p.inheritedReply(key, converted)
 		}
 		if reply != nil && reply[0] == wire.ReplyResult && p.convertResult != nil {
 			if result, ok := p.convertResult(reply[1:]); ok {

@@ -78,7 +78,7 @@ func (r *runner) dispatch(s scope, e *raft.Entry, c *wire.Envelope, run func() (
 	if reply != nil {
 		if reply[0] == wire.ReplyReused {
 			command := r.app.commands[string(c.Name)]
-			if earlier := command.inheritedReply(s.keys, c.Key, c.Arg); earlier != nil {
+			if earlier := command.earlierReply(s.keys, c); earlier != nil {
 				return earlier, nil
 			}
 		}

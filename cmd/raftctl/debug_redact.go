@@ -38,7 +38,7 @@ var safeKinds = wordSet(`slow silent unreachable stalled behind blocked no-leade
 	logger-blocked`)
 
 // safeLabels are the labels of members that this library reads, besides the admin URL.
-var safeLabels = wordSet("zone rank learner jraft/version jraft/feeds jraft/expiring-keys")
+var safeLabels = wordSet("zone rank learner jraft/version jraft/feeds jraft/expiring-keys jraft/request-keys")
 
 func wordSet(text string) map[string]bool {
 	set := map[string]bool{}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -15,6 +16,10 @@ type Warning struct{ Kind, Text string }
 // Member gives a state machine (a [Machine]) access to the Raft member that runs it, including internals that node.Node
 // does not export.
 type Member interface {
+	// Target stands for the table of keys of package typed.
+	routecalls.Target
+	// NoteUpgraded records the time at which the group's last member of release 15 was upgraded or removed.
+	NoteUpgraded(time.Time)
 	// Node returns the *node.Node that runs the state machine. This package can't import that type.
 	Node() any
 	// Group returns the ID of the member's group.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -58,6 +59,7 @@ type Query[R any] struct {
 
 // Router is the private side of a cluster.Group. It forwards calls to the group's replicas, on whichever process they run.
 type Router[R any] interface {
+	routecalls.Target
 	// StateMachine returns an empty state machine, which only identifies the application that the group runs.
 	StateMachine() fsm.StateMachine
 	// Query runs q on one of the group's replicas, and returns the encoded reply.

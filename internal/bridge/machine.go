@@ -9,6 +9,7 @@ import (
 	"github.com/jraft-go/jraft/internal/callcount"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -96,6 +97,22 @@ type Machine interface {
 	FailedOnTrial(cmd []byte) bool
 	// RunningCommand describes the command being applied, even after it has panicked. The index is 0 if there is none.
 	RunningCommand() (index raft.Index, name, argument string)
+
+	// These methods give the idempotency key of an HTTP request to a command that is already encoded.
+
+	// LacksKey reports whether cmd is a command of the application without a key. isOwn is false if package typed has not
+	// encoded cmd, which may then be meant for a wrapping state machine.
+	LacksKey(cmd []byte) (lacks, isOwn bool)
+	// WithKey returns such a command with the key.
+	WithKey(cmd []byte, key routecalls.Key) []byte
+	// KeyRefusal returns nil if the result of Apply shows that a command has run with its key, now or earlier.
+	KeyRefusal(value any) error
+	// KeyLifetime returns how long the group remembers a key without an expiry.
+	KeyLifetime() time.Duration
+	// AfterConfiguration follows OnConfiguration, with the time of the last applied entry. Only release 15 needs it.
+	AfterConfiguration(at time.Time)
+	// HasRelease15 reports whether that configuration has a member which gives no command the key of its request.
+	HasRelease15() bool
 
 	// These methods serve the calls that package cluster routes to a replica.
 

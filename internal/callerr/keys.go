@@ -37,8 +37,7 @@ func (e KeyExpired) Error() string {
 // Unwrap is for [errors.Is].
 func (e KeyExpired) Unwrap() error { return raft.ErrKeyExpired }
 
-// ErrKeyIgnored means that a client has retried a request (see routecalls.IsRetry), but the handler did not pass the
-// idempotency key to the command. The command is rejected, because it might be applied twice.
+// ErrKeyIgnored refuses the retry of a request whose earlier attempt may have been applied without its idempotency key.
 var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
 	"idempotency key, so the retry has not run")
 
@@ -51,6 +50,11 @@ func Unchecked(err, warning error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrKeyReused) || errors.Is(err, ErrKeyUnused) {
 		return err
 	}
+	return Explain(err, warning)
+}
+
+// Explain adds a warning to the error of a call. A *raft.Error keeps its type.
+func Explain(err, warning error) error {
 	refusal, ok := err.(*raft.Error)
 	// A custom typed.Target may have wrapped the *raft.Error.
 	if !ok {
@@ -60,4 +64,11 @@ func Unchecked(err, warning error) error {
 	explained := *refusal
 	explained.Err = fmt.Errorf("%w; %w", refusal.Err, warning)
 	return &explained
+}
+
+// IsInterrupted reports whether err only ended the wait for a command's result, as a timeout or shutdown does. A retry
+// may still get the result.
+func IsInterrupted(err error) bool {
+	return raft.IsTimeout(err) || errors.Is(err, raft.ErrStopped) || errors.Is(err, raft.ErrFailed) ||
+		errors.Is(err, raft.ErrRemoved) || errors.Is(err, raft.ErrDiverged)
 }

@@ -17,7 +17,11 @@ func (l *linked) Unwrap() error { return l.error }
 
 // Link returns an error like err, for which [RequestOfError] returns r. service.Status never sees the request, and
 // neither does service.Reply behind some middleware. Link skips all errors but a *raft.Error that has changed nothing.
+// It records any error in [Summary].HasFailed.
 func (r *Request) Link(err error) error {
+	if err != nil {
+		r.update(func(c *Summary) { c.HasFailed = true })
+	}
 	refusal, ok := err.(*raft.Error)
 	if r == nil || !ok || refusal.Outcome != raft.NotAppended {
 		return err

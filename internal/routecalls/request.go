@@ -1,26 +1,28 @@
 // Package routecalls records what the commands and queries of one HTTP request have done, so that package service can tell the
-// client whether to retry, and where.
+// client whether to retry, and where. It also gives the request's idempotency key to those commands.
 package routecalls
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // Request connects an HTTP request of package service with the commands and queries that its route calls. It travels in
 // the request's context. Its methods may be called concurrently, and do nothing on a nil Request.
 type Request struct {
-	// Retry is true if the client has repeated the request because it relies on the idempotency key. It is read-only.
-	Retry bool
+	Client Client
 	// Hint tells the client where to send its next request.
 	Hint LeaderHint
 
 	mu    sync.Mutex
 	calls Summary
+	// first and others have the commands that use the request's key. Most requests need only first.
+	first  sequence
+	others map[Table]*sequence
 }
 
 // Summary sums up the calls of one request.
@@ -38,8 +40,8 @@ type Summary struct {
 	commands int
 	// pending counts the program's commands whose outcome is not known yet.
 	pending int
-	// Unprotected is true if a plain state machine may have applied a command that a retry would apply again.
-	Unprotected bool
+	// HasFailed is true if any call has failed.
+	HasFailed bool
 	// Idempotent is true if the route has declared that it may run more than once.
 	Idempotent bool
 }
@@ -90,14 +92,7 @@ func (r *Request) Mark(err error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended || r.Calls().commands == 0 || errors.Is(err, ErrAfterCommand) {
 		return r.Link(err)
 	}
-	refusal, ok := err.(*raft.Error)
-	if !ok {
-		return fmt.Errorf("%w; %w", err, ErrAfterCommand)
-	}
-	// Modify a copy of the error, because concurrent calls may share the original.
-	marked := *refusal
-	marked.Err = fmt.Errorf("%w; %w", refusal.Err, ErrAfterCommand)
-	return r.Link(&marked)
+	return r.Link(callerr.Explain(err, ErrAfterCommand))
 }
 
 // BeginCommand records that a command is on its way, because a route may reply without waiting for all its commands.
@@ -108,7 +103,9 @@ func (r *Request) BeginCommand() { r.update(func(c *Summary) { c.pending++ }) }
 func (r *Request) EndCommand() { r.update(func(c *Summary) { c.pending-- }) }
 
 // NoteRead records the end of a read.
-func (r *Request) NoteRead(err error) { r.update(func(c *Summary) { c.Failure = err }) }
+func (r *Request) NoteRead(err error) {
+	r.update(func(c *Summary) { c.Failure, c.HasFailed = err, c.HasFailed || err != nil })
+}
 
 // NoteOutcome records the final error of one of the program's commands, and returns it as [Request.Mark] does.
 func (r *Request) NoteOutcome(err error) error {
@@ -120,7 +117,10 @@ func (r *Request) NoteOutcome(err error) error {
 
 // NoteCommand records the end of a command.
 func (r *Request) NoteCommand(err error) {
-	r.update(func(c *Summary) { c.Failure, c.Applied = err, c.Applied || raft.OutcomeOf(err) == raft.Committed })
+	r.update(func(c *Summary) {
+		c.Failure, c.HasFailed = err, c.HasFailed || err != nil
+		c.Applied = c.Applied || raft.OutcomeOf(err) == raft.Committed
+	})
 }
 
 // NoteOwn records an error that the function of a query has returned.
@@ -133,14 +133,5 @@ func (r *Request) NoteRefusal(err error) {
 	r.update(func(c *Summary) { c.Own, c.ownIsResult = err, true })
 }
 
-// NoteUnprotected records a command that a retry of the request would apply again.
-func (r *Request) NoteUnprotected() { r.update(func(c *Summary) { c.Unprotected = true }) }
-
 // DeclareIdempotent records that the route may run more than once.
 func (r *Request) DeclareIdempotent() { r.update(func(c *Summary) { c.Idempotent = true }) }
-
-// IsRetry reports whether ctx belongs to a client's retry, in which a command without a key might be applied twice.
-func IsRetry(ctx context.Context) bool {
-	r := RequestOf(ctx)
-	return r != nil && r.Retry && !r.Calls().Idempotent
-}

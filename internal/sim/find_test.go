@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, nameMutants, clientMutants, retryMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
+		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
 		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants)
 	switch *mutantsFlag {
 	case "":
@@ -77,6 +77,11 @@ func TestMutants(t *testing.T) {
 	for _, machine := range []string{"plain", "durable"} {
 		t.Run("histories of retries, "+machine, func(t *testing.T) {
 			failSeeded(t, list, retryMutants, "../../service", "RetriesUnderFaults/"+machine, "-retry-seeds", "100")
+		})
+	}
+	for _, machine := range []string{"plain", "typed"} {
+		t.Run("histories of keyless routes, "+machine, func(t *testing.T) {
+			failSeeded(t, list, requestKeyMutants, "../../service", "RetriesUnderFaults/"+machine, "-retry-seeds", "100")
 		})
 	}
 	t.Run("histories of protections", func(t *testing.T) { compareAll(t, list) })

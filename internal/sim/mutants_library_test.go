@@ -67,6 +67,16 @@ var storedKeyMutants = []mutant{
 		{"t.byID[c.ID] != nil", "false"}}},
 }
 
+// requestKeyMutants are defects in the keys of keyless routes. The seeded retries of package service must find them, with a plain
+// and with a typed state machine.
+var requestKeyMutants = []mutant{
+	{"request keys: a command gets no key", "internal/routecalls/key.go", [][2]string{{`r.Client.Key != ""`, "false"}}},
+	{"request keys: all commands share a position", "internal/routecalls/key.go", [][2]string{{"t.sequence.position++", ""}}},
+	{"request keys: commands don't take turns", "internal/routecalls/key.go", [][2]string{{"s.isBusy = true", "defer func() { s.position++ }()"},
+		{"t.sequence.position++", ""}}},
+	{"request keys: a failed command uses up its position", "internal/routecalls/key.go", [][2]string{{"if err == nil || (", "if true || ("}}},
+}
+
 // retryMutants are defects that the seeded retries of package service must find, with a plain and with a durable state machine.
 var retryMutants = []mutant{
 	{"retries: a snapshot lacks the keys", "internal/member/apply/sessions_codec.go", [][2]string{{"; t.keys.used {", "; false {"}}},

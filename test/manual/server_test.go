@@ -22,13 +22,13 @@ func serveCounter(ctx context.Context, config *service.Config) error {
 	// readme:begin
 	machine := &counter{}
 	return service.RunMachine(ctx, config, machine, func(n *node.Node, mux *http.ServeMux) {
-		mux.HandleFunc("POST /count", service.ByRequest(func(w http.ResponseWriter, r *http.Request) {
-			result, err := n.Apply(r.Context(), addOne, service.Once(r, "")) // a retry is applied once
+		mux.HandleFunc("POST /count", func(w http.ResponseWriter, r *http.Request) {
+			result, err := n.Apply(r.Context(), addOne) // a retry is applied once
 			if refusal, ok := result.Value.(error); ok {
 				err = refusal
 			}
 			service.Reply(w, result.Value, err)
-		}))
+		})
 		mux.HandleFunc("GET /count", func(w http.ResponseWriter, r *http.Request) {
 			total, err := node.Query(r.Context(), n, machine.Value)
 			service.Reply(w, total, err)

@@ -20,8 +20,10 @@ const (
 	levelRestores
 	// levelWitnesses means that the members don't take a witness for a member that has not reported its schema.
 	levelWitnesses
+	// levelRequestKeys means that the member gives the idempotency key of an HTTP request to each command without a key.
+	levelRequestKeys
 
-	ownLevel = levelWitnesses
+	ownLevel = levelRequestKeys
 )
 
 // levelName is the name under which a schema stores the level.

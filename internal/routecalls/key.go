@@ -1,0 +1,236 @@
+package routecalls
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file gives the idempotency key of a request to each of its commands that has none.
+//
+// A command's key is the request's key plus a position: the number of the request's commands that the group has run. A key made
+// from the command's content would not do, because a retry that draws a new time or ID would pass for another command.
+//
+// Invariant: an attempt uses a position only after the group has confirmed each earlier one for a command of that attempt. So
+// the commands for one group take turns, and a retry that takes another course is refused before it reaches an unused key.
+
+// Client has what the client of a write has sent along with its idempotency key. It is read-only.
+type Client struct {
+	// Key is empty if the request is no write, or has no key.
+	Key string
+	// Expires is the header with the key's expiry, and ParseExpiry converts it. Most requests never need the result.
+	Expires     string
+	ParseExpiry func(string) time.Time
+	// Credentials has the values of the headers that identify the caller.
+	Credentials [3][]string
+	// IsRetry is true if the client says that an earlier attempt may have been applied.
+	IsRetry bool
+}
+
+// Key is the idempotency key of one command.
+type Key struct {
+	Text    string
+	Expires time.Time
+	// Caller is a hash of the credentials, which the group must compare along with the command. It includes the request's key,
+	// which no member stores, so that a log does not reveal a weak password.
+	Caller [16]byte
+}
+
+// Table identifies a table of keys. A request counts its positions separately in each.
+type Table struct {
+	// Owner is the member, Host or cluster through which the group is reached.
+	Owner any
+	Group string
+	// IsPlain is true for the table of package node, and false for that of package typed.
+	IsPlain bool
+}
+
+// Target is a group that gets commands with the key of a request.
+type Target interface {
+	// KeyTable identifies the table that stores the keys of those commands.
+	KeyTable() Table
+	// CheckRetry returns an error if an earlier attempt of a request may have been applied without its key.
+	CheckRetry(context.Context) error
+}
+
+// ErrUpgrading refuses a retry whose first attempt may have reached release 15, which gives a command no key by itself.
+// Only release 15 needs this error.
+var ErrUpgrading = fmt.Errorf("%w: a member runs release 15 of the library, or did so within the lifetime of a key, and that "+
+	"release ignores the key unless the route passes service.Key", callerr.ErrKeyIgnored)
+
+// These errors explain failures that a command with a key of its own would not have.
+var (
+	errOtherCourse = errors.New("the command has the key of its request, and an earlier attempt had other credentials, other " +
+		"commands, or another order of commands. If the route causes that, pass each command a key of its own, with service.Key or " +
+		"service.Once, and see service.ByRequest")
+	errOutlasted = errors.New("the command has the key of its request. If the route outlasts that key, wrap it in service.Idempotent")
+	errNoTurn    = errors.New("the command has waited for the request's other commands, which take turns because they share its " +
+		"idempotency key. To send them side by side, pass each a key of its own, or wrap the route in service.Idempotent")
+)
+
+// sequence has a request's commands for one table. Request.mu guards it.
+type sequence struct {
+	table    Table
+	position int
+	// isBusy is true while a command has the turn. Then waiting has the commands that want it, the first in line first.
+	isBusy  bool
+	waiting []chan struct{}
+	// mismatched counts the waiting commands that the group has refused at the present position.
+	mismatched int
+}
+
+// HasKey reports whether the commands without a key must get that of the request.
+func (r *Request) HasKey() bool { return r != nil && r.Client.Key != "" && !r.Calls().Idempotent }
+
+// Turn is the right to send the next command with the request's key to a group.
+type Turn struct {
+	Key      Key
+	request  *Request
+	sequence *sequence
+}
+
+// AwaitTurn waits until the request's earlier commands for the group have ended. Unless it fails, the caller must call
+// [Turn.End]. It requires [Request.HasKey].
+func (r *Request) AwaitTurn(ctx context.Context, to Target) (Turn, error) {
+	if r.Client.IsRetry {
+		err := to.CheckRetry(ctx)
+		if errors.Is(err, callerr.ErrKeyIgnored) {
+			return Turn{}, &raft.Error{Op: "apply", Outcome: raft.Unknown, Err: err}
+		}
+		if err != nil {
+			return Turn{}, err
+		}
+	}
+	table := to.KeyTable()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.sequenceOf(table)
+	if s.isBusy {
+		if err := r.wait(ctx, s); err != nil {
+			return Turn{}, err
+		}
+	}
+	s.isBusy = true
+	return Turn{r.Client.keyAt(s.position), r, s}, nil
+}
+
+// End records the command's error, and passes the turn on. It returns the error for the command's caller.
+func (t Turn) End(err error) error {
+	t.request.mu.Lock()
+	defer t.request.mu.Unlock()
+	// Without the group's answer, the next command gets the same key. So the route itself may repeat a command.
+	if err == nil || (raft.OutcomeOf(err) == raft.Committed && !callerr.IsInterrupted(err)) {
+		t.sequence.position++
+		t.sequence.mismatched = 0
+	}
+	t.sequence.passTurn()
+	switch {
+	case errors.Is(err, raft.ErrKeyReused):
+		return callerr.Explain(err, errOtherCourse)
+	case errors.Is(err, raft.ErrKeyExpired):
+		return callerr.Explain(err, errOutlasted)
+	}
+	return err
+}
+
+// SendWithKey calls send during a [Turn], and again if the command has only come before its place in an earlier attempt.
+func (r *Request) SendWithKey(ctx context.Context, to Target, send func(Key) error) (err error) {
+	turn, err := r.AwaitTurn(ctx, to)
+	if err != nil {
+		return err
+	}
+	// A panic of send, as in an argument's encoder, must not block the request's other commands.
+	err = context.Canceled
+	defer func() { err = turn.End(err) }()
+	for {
+		err = send(turn.Key)
+		if !errors.Is(err, raft.ErrKeyReused) || !turn.yield() {
+			return err
+		}
+	}
+}
+
+// yield lets the waiting commands try the position at which the group has refused this one, because goroutines may arrive in
+// any order. It returns with the turn, and reports whether one of those commands has matched. Its wait ends when they do.
+func (t *Turn) yield() bool {
+	r, s := t.request, t.sequence
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	refusedAt := s.position
+	for len(s.waiting) > s.mismatched {
+		s.mismatched++
+		s.passTurn()
+		_ = r.wait(context.Background(), s) // that context never ends
+		if s.position != refusedAt {
+			t.Key = r.Client.keyAt(s.position)
+			return true
+		}
+		s.mismatched--
+	}
+	return false
+}
+
+// sequenceOf requires r.mu.
+func (r *Request) sequenceOf(table Table) *sequence {
+	if r.first.table.Owner == nil || r.first.table == table {
+		r.first.table = table
+		return &r.first
+	}
+	if r.others == nil {
+		r.others = map[Table]*sequence{}
+	}
+	if r.others[table] == nil {
+		r.others[table] = &sequence{table: table}
+	}
+	return r.others[table]
+}
+
+// wait blocks until it gets the turn of a busy sequence. It requires r.mu, and releases that lock meanwhile.
+func (r *Request) wait(ctx context.Context, s *sequence) error {
+	granted := make(chan struct{})
+	s.waiting = append(s.waiting, granted)
+	r.mu.Unlock()
+	select {
+	case <-granted:
+		r.mu.Lock()
+		return nil
+	case <-ctx.Done():
+	}
+	r.mu.Lock()
+	if i := slices.Index(s.waiting, granted); i >= 0 {
+		s.waiting = slices.Delete(s.waiting, i, i+1)
+	} else {
+		s.passTurn()
+	}
+	return &raft.Error{Op: "apply", Outcome: raft.NotAppended, Err: fmt.Errorf("%w; %w", ctx.Err(), errNoTurn)}
+}
+
+func (s *sequence) passTurn() {
+	s.isBusy = len(s.waiting) > 0
+	if s.isBusy {
+		close(s.waiting[0])
+		s.waiting = s.waiting[1:]
+	}
+}
+
+// keyAt must never change, because a retry may reach another release.
+func (c *Client) keyAt(position int) Key {
+	var room [256]byte
+	caller := append(room[:0], c.Key...)
+	for _, values := range c.Credentials {
+		caller = append(caller, 0)
+		for _, value := range values {
+			caller = append(append(caller, value...), '\n')
+		}
+	}
+	sum := sha256.Sum256(caller)
+	// No key of service.Key ends in NUL. Nor can a client choose a key that the program uses for its own work.
+	return Key{c.Key + "\x00" + strconv.Itoa(position) + "\x00", c.ParseExpiry(c.Expires), [16]byte(sum[:])}
+}
