@@ -1,0 +1,316 @@
+package compat
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	retrying "github.com/jraft-go/jraft/client"
+)
+
+// TestLongUpgradeOfKeylessRoutes takes testdata/keyless from the last release to this checkout and back, one process at a time.
+// All the while package client writes and loses answers, and commands fail after a change. No write may count twice, and all
+// members must have one state.
+func TestLongUpgradeOfKeylessRoutes(t *testing.T) {
+	long(t)
+	build := func(name string, s source) version {
+		return version{name, s.buildTestdata(t, ".", "keyless"), s.build(t, "cmd/raftctl")}
+	}
+	old, current := build("old", lastRelease.source(t)), build("new", checkout(t))
+	t.Run("group", func(t *testing.T) {
+		g := startKeyless(t, old, current)
+		g.upgradeAndRollBack()
+	})
+	t.Run("cluster", func(t *testing.T) {
+		g := startKeyless(t, old, current, "--many-groups")
+		g.adminGroup = "ledger"
+		operate(old, []*process{g.members[0].process}, "bootstrap")
+		eventually(t, "the group is created", func() error {
+			_, err := g.members[0].call("PUT", "/group")
+			return err
+		})
+		g.upgradeAndRollBack()
+	})
+}
+
+// keyless is three processes of testdata/keyless, and all that their clients have been told.
+type keyless struct {
+	t        *testing.T
+	old, new version
+	members  []*member
+	// adminGroup names the group to raftctl. It is empty outside a cluster.
+	adminGroup string
+
+	// answers maps the name of each write of the load to its error.
+	answers      sync.Map
+	acknowledged atomic.Int64
+	// recovered counts the writes that have succeeded although an answer was lost.
+	recovered atomic.Int64
+}
+
+func startKeyless(t *testing.T, old, current version, args ...string) *keyless {
+	g := &keyless{t: t, old: old, new: current, members: membersOf("", newProcesses(t, 3, args...)...)}
+	for _, m := range g.members {
+		m.start(old)
+	}
+	return g
+}
+
+func (g *keyless) upgradeAndRollBack() {
+	a, b, c := g.members[0], g.members[1], g.members[2]
+	endLoad := g.load()
+	g.slip(a)
+	require.NotZero(g.t, g.ledger(a).Slips, "release 15 does not roll back")
+
+	g.restart(a, g.new)
+	for _, leader := range []*member{a, b} {
+		g.operate(leader, "transfer", leader.id)
+		g.requireRefusal(a, g.write(b))
+		g.requireRefusal(b, g.write(a))
+	}
+	g.restart(b, g.new)
+	g.compareStates()
+
+	// The first attempt reaches the last old member. Its retry must be refused after that member's upgrade, and after restarts
+	// that replay nothing of the upgrade.
+	early := g.write(c)
+	g.restart(c, g.new)
+	for _, m := range g.members {
+		g.requireRefusal(m, early)
+	}
+	eventually(g.t, "a failed command is rolled back", func() error {
+		before := g.ledger(a).Slips
+		g.slip(a)
+		if after := g.ledger(a).Slips; after != before {
+			return fmt.Errorf("the slips have risen from %d to %d", before, after)
+		}
+		return nil
+	})
+	for _, m := range g.members {
+		g.operate(m, "snapshot")
+		m.kill()
+		m.start(g.new)
+		g.requireRefusal(m, early)
+	}
+	endLoad()
+
+	// A shorter lifetime of keys stands in for the hour. The keys of package client have their own expiry.
+	for _, m := range g.members {
+		m.args = append(m.args, "--keep-keys=1s")
+		m.shutDown()
+		m.start(g.new)
+	}
+	for _, m := range g.members {
+		name := g.write(a)
+		eventually(g.t, fmt.Sprint(m, " serves retries"), func() error { return g.attempt(m, name, true) })
+		require.Equal(g.t, 1, g.ledger(m).Counts[name])
+	}
+	for _, m := range g.members {
+		m.args = m.args[:len(m.args)-1]
+	}
+	endLoad = g.load()
+	g.await("writes whose answer was lost", &g.recovered)
+	endLoad()
+
+	// With its usual lifetime, a member that restarts is still within the hour.
+	for _, m := range g.members {
+		m.shutDown()
+		m.start(g.new)
+	}
+	endLoad = g.load()
+	for _, m := range g.members {
+		g.restart(m, g.old)
+		g.requireRefusal(c, g.write(m))
+		g.compareStates()
+	}
+	endLoad()
+}
+
+func (g *keyless) restart(m *member, v version) {
+	g.t.Logf("%v restarts as %s", m, v.name)
+	m.shutDown()
+	m.start(v)
+	g.ledger(m)
+	g.await("writes", &g.acknowledged)
+}
+
+// await waits until the load has raised a counter by twenty.
+func (g *keyless) await(what string, counter *atomic.Int64) {
+	want := counter.Load() + 20
+	eventually(g.t, what+" succeed", func() error {
+		if counter.Load() < want {
+			return fmt.Errorf("%d are missing", want-counter.Load())
+		}
+		return nil
+	})
+}
+
+// operate runs the raftctl of the member's version on the service's group.
+func (g *keyless) operate(m *member, args ...string) {
+	(&member{m.process, g.adminGroup}).operate(m.version, args...)
+}
+
+// attempt sends a write once, with its name as its key.
+func (g *keyless) attempt(m *member, name string, isRetry bool) error {
+	r, err := http.NewRequest("POST", "http://"+m.http+"/writes/"+name, strings.NewReader("body")) // net/http must not repeat it
+	require.NoError(g.t, err)
+	r.GetBody = nil
+	r.Header.Set("Idempotency-Key", name)
+	r.Header.Set("Idempotency-Expires", time.Now().Add(30*time.Minute).UTC().Format(http.TimeFormat))
+	if isRetry {
+		r.Header.Set("Idempotency-Retry", "true")
+	}
+	response, err := web.Do(r)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", response.Status, body)
+	}
+	return err
+}
+
+// write returns the name of a write whose first attempt has succeeded on m.
+func (g *keyless) write(m *member) (name string) {
+	eventually(g.t, fmt.Sprint("a write succeeds on ", m), func() error {
+		name = rand.Text()
+		return g.attempt(m, name, false)
+	})
+	return name
+}
+
+// requireRefusal retries an applied write on m, which must refuse it.
+func (g *keyless) requireRefusal(m *member, name string) {
+	g.t.Helper()
+	eventually(g.t, fmt.Sprint(m, " refuses a retry"), func() error {
+		err := g.attempt(m, name, true)
+		require.Error(g.t, err, "the retry on %v", m)
+		if !strings.Contains(err.Error(), "so the retry has not run") {
+			return err
+		}
+		return nil
+	})
+	require.Equal(g.t, 1, g.ledger(m).Counts[name])
+}
+
+func (g *keyless) slip(m *member) {
+	eventually(g.t, "a command fails", func() error {
+		if _, err := m.call("POST", "/slips"); !strings.Contains(fmt.Sprint(err), "it has slipped") {
+			return fmt.Errorf("the error is %v", err)
+		}
+		return nil
+	})
+}
+
+type ledger struct {
+	Counts map[string]int
+	Slips  int
+}
+
+func (g *keyless) ledger(m *member) (l ledger) {
+	eventually(g.t, fmt.Sprint(m, " serves a read"), func() error {
+		text, err := m.call("GET", "/ledger")
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal([]byte(text), &l)
+	})
+	return l
+}
+
+func (g *keyless) compareStates() {
+	for _, m := range g.members {
+		g.operate(m, "verify")
+		require.NotContains(g.t, strings.ToLower(m.running.Log()), "diverged", "in the log of %v", m)
+	}
+}
+
+// lossyLink drops the answer to every fourth write, and remembers those writes by their paths.
+type lossyLink struct {
+	http.Transport
+	writes atomic.Int64
+	lost   sync.Map
+}
+
+func (l *lossyLink) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := l.Transport.RoundTrip(r)
+	if err != nil || r.Method != "POST" || l.writes.Add(1)%4 != 0 {
+		return response, err
+	}
+	l.lost.Store(r.URL.Path, true)
+	return nil, errors.Join(io.ErrUnexpectedEOF, response.Body.Close())
+}
+
+// load runs clients until end is called. That compares their answers with the state of each member.
+func (g *keyless) load() (end func()) {
+	ctx, cancel := context.WithCancel(g.t.Context())
+	var running sync.WaitGroup
+	g.t.Cleanup(running.Wait)
+	// Each member is the only address of one client, because a client with all addresses prefers the leader.
+	urls := []string{"http://" + g.members[0].http, "http://" + g.members[1].http, "http://" + g.members[2].http}
+	for _, urls := range [][]string{urls, urls, urls[:1], urls[1:2], urls[2:]} {
+		link, members := new(lossyLink), retrying.New(urls...)
+		members.Base = link
+		running.Go(func() {
+			defer link.CloseIdleConnections()
+			for i := 0; ctx.Err() == nil && !g.t.Failed(); i++ {
+				g.writeThrough(ctx, &http.Client{Transport: members}, link)
+				if i%8 == 0 {
+					_, err := retrying.Call[int](ctx, &http.Client{Transport: members}, "POST", "/slips", nil)
+					assert.Error(g.t, err)
+				}
+				time.Sleep(20 * time.Millisecond)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		running.Wait()
+		g.checkAnswers()
+		g.compareStates()
+	}
+}
+
+func (g *keyless) writeThrough(ctx context.Context, c *http.Client, link *lossyLink) {
+	name := rand.Text()
+	count, err := retrying.Call[int](ctx, c, "POST", "/writes/"+name, nil)
+	g.answers.Store(name, err)
+	if err != nil {
+		return
+	}
+	assert.Equal(g.t, 1, count, "the result of a write")
+	g.acknowledged.Add(1)
+	if _, isLost := link.lost.Load("/writes/" + name); isLost {
+		g.recovered.Add(1)
+	}
+}
+
+func (g *keyless) checkAnswers() {
+	for _, m := range g.members {
+		counts := g.ledger(m).Counts
+		for name, count := range counts {
+			require.Equal(g.t, 1, count, "the write %s on %v", name, m)
+		}
+		for name, answer := range g.answers.Range {
+			err, _ := answer.(error)
+			_, isApplied := counts[name.(string)]
+			require.False(g.t, err == nil && !isApplied, "%v lacks the acknowledged write %s", m, name)
+			require.False(g.t, errors.Is(err, retrying.ErrNotApplied) && isApplied, "%v has the refused write %s", m, name)
+		}
+	}
+	g.t.Logf("%d writes are acknowledged, %d of them after a lost answer", g.acknowledged.Load(), g.recovered.Load())
+}

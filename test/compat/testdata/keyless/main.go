@@ -1,0 +1,104 @@
+// This is the shortest kind of typed service: it chooses no mode, and its routes pass no keys. It takes the flags of ../service,
+// and runs until its standard input is closed.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"io"
+	"log"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/service"
+	"github.com/jraft-go/jraft/typed"
+)
+
+type ledger struct {
+	// Counts says how often each write was applied.
+	Counts typed.Map[string, int]
+	// Slips counts the failed commands that were not rolled back.
+	Slips int
+}
+
+type reading struct {
+	Counts map[string]int
+	Slips  int
+}
+
+func (l *ledger) count(_ raft.Entry, write string) (int, error) {
+	n, _ := l.Counts.Get(write)
+	l.Counts.Set(write, n+1)
+	return n + 1, nil
+}
+
+func (l *ledger) slip(raft.Entry, struct{}) (int, error) {
+	l.Slips++
+	return 0, errors.New("it has slipped")
+}
+
+func (l *ledger) read(struct{}) (reading, error) {
+	r := reading{map[string]int{}, l.Slips}
+	for write, n := range l.Counts.All() {
+		r.Counts[write] = n
+	}
+	return r, nil
+}
+
+func main() {
+	config := service.Flags(flag.CommandLine, service.Config{Name: "compat", Node: node.Options{ElectionTimeout: 300 * time.Millisecond}})
+	peers := flag.String("peers", "", "the voters, or a cluster's seeds")
+	manyGroups := flag.Bool("many-groups", false, "run a cluster")
+	keep := flag.Duration("keep-keys", 0, "the lifetime of a key")
+	flag.Parse()
+	voters, err := raft.ParsePeers(*peers)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	app := typed.New[ledger](typed.KeyLimits(*keep, 0, 0))
+	count, slip := typed.Command(app, "count", (*ledger).count), typed.Command(app, "slip", (*ledger).slip)
+	read := typed.Query(app, "read", (*ledger).read)
+	routes := func(group func() typed.Target, mux *http.ServeMux) {
+		mux.HandleFunc("POST /writes/{name}", func(w http.ResponseWriter, r *http.Request) {
+			n, err := count.Do(r.Context(), group(), r.PathValue("name"))
+			service.Reply(w, n, err)
+		})
+		mux.HandleFunc("POST /slips", func(w http.ResponseWriter, r *http.Request) {
+			n, err := slip.Do(r.Context(), group(), struct{}{})
+			service.Reply(w, n, err)
+		})
+		mux.HandleFunc("GET /ledger", func(w http.ResponseWriter, r *http.Request) {
+			got, err := read.Do(r.Context(), group(), struct{}{})
+			service.Reply(w, got, err)
+		})
+	}
+
+	ctx, stop := context.WithCancel(context.Background())
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		stop()
+	}()
+	if *manyGroups {
+		for _, p := range voters {
+			config.Autopilot.Seeds = append(config.Autopilot.Seeds, p.Addr)
+		}
+		err = service.RunCluster(ctx, config, app, func(c *cluster.Cluster, mux *http.ServeMux) {
+			routes(func() typed.Target { return c.Group("ledger") }, mux)
+			mux.HandleFunc("PUT /group", func(w http.ResponseWriter, r *http.Request) {
+				service.Reply(w, "created", c.Create(r.Context(), "ledger"))
+			})
+		})
+	} else {
+		config.Node.Peers = voters
+		err = service.Run(ctx, config, app, func(n *node.Node, mux *http.ServeMux) { routes(func() typed.Target { return n }, mux) })
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
