@@ -28,7 +28,7 @@ type (
 func connectRoutes(n *node.Node, mux *http.ServeMux) {
 	statuses := connect.WithInterceptors(connect.UnaryInterceptorFunc(keepStatus))
 	mux.Handle(signUpProcedure, connect.NewUnaryHandler(signUpProcedure, func(ctx context.Context, r *nameRequest) (*idResponse, error) {
-		user, err := signUp.Do(ctx, n, r.Msg.Value, service.Key(&http.Request{Header: r.Header()}, ""))
+		user, err := signUp.Do(ctx, n, r.Msg.Value)
 		return connect.NewResponse(wrapperspb.Int64(user.ID)), err
 	}, statuses))
 	mux.Handle(findProcedure, connect.NewUnaryHandler(findProcedure, func(ctx context.Context, r *nameRequest) (*idResponse, error) {

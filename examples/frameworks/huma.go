@@ -10,7 +10,6 @@ import (
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/service"
-	"github.com/jraft-go/jraft/typed"
 )
 
 // readme:begin
@@ -19,7 +18,7 @@ func humaRoutes(n *node.Node, mux *http.ServeMux) {
 	huma.NewError = newProblem
 	api := humago.New(mux, huma.DefaultConfig("Users", "1.0"))
 	huma.Post(api, "/users", func(ctx context.Context, in *signUpInput) (*output[User], error) {
-		return humaReply(signUp.Do(ctx, n, in.Body.Name, in.key))
+		return humaReply(signUp.Do(ctx, n, in.Body.Name))
 	})
 	huma.Get(api, "/users/{name}", func(ctx context.Context, in *findInput) (*output[User], error) {
 		return humaReply(find.Do(ctx, n, in.Name))
@@ -34,20 +33,12 @@ func humaReply[T any](value T, err error) (*output[T], error) {
 	return &output[T]{value}, nil
 }
 
-// Resolve implements huma.Resolver. It takes the idempotency key from the request.
-func (in *signUpInput) Resolve(ctx huma.Context) []error {
-	r, _ := humago.Unwrap(ctx)
-	in.key = service.Key(r, "")
-	return nil
-}
-
 // readme:end
 
 type signUpInput struct {
 	Body struct {
 		Name string `json:"name" minLength:"1" maxLength:"64"`
 	}
-	key typed.DoOption
 }
 
 type findInput struct {

@@ -5,39 +5,75 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/jraft-go/jraft/client"
-	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // flaky is an http.RoundTripper on which each request takes three attempts. The first reaches a member that has
 // stopped, and the response to the second is lost.
 type flaky struct {
-	stopped, running http.ServeMux
+	stopped http.ServeMux
+	// running is the address of a service.Server, which gives each command the key of its request.
+	running          string
 	attempts, status int
 }
 
 func (f *flaky) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.attempts++
-	w, member := httptest.NewRecorder(), &f.running
 	if f.attempts == 1 {
-		member = &f.stopped
+		w := httptest.NewRecorder()
+		f.stopped.ServeHTTP(w, r)
+		return w.Result(), nil
 	}
-	member.ServeHTTP(w, r)
-	f.status = w.Code
+	r = r.Clone(r.Context())
+	r.URL.Host, r.Close = f.running, true
+	response, err := http.DefaultTransport.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	f.status = response.StatusCode
 	if f.attempts == 2 {
-		return nil, io.ErrUnexpectedEOF
+		return nil, errors.Join(io.ErrUnexpectedEOF, response.Body.Close())
 	}
-	return w.Result(), nil
+	return response, nil
+}
+
+// serve runs a group of one until the test ends, and returns its address.
+func serve(t *testing.T) string {
+	config := service.Config{Name: "users", HTTP: "127.0.0.1:0", Node: node.Options{Logger: slog.New(slog.DiscardHandler)}}
+	server, err := config.ListenHTTP()
+	if err != nil {
+		t.Fatal(err)
+	}
+	link := transport.NewNetwork(1).Transport("n1:1")
+	t.Cleanup(func() { _ = link.Close() })
+	n, err := node.Start(node.Options{ID: "n1", Dir: t.TempDir(), Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}},
+		StateMachine: app.NewMachine(), Transport: link, Logger: config.Node.Logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mux := http.NewServeMux()
+	routes(n, mux)
+	ended := make(chan error)
+	go func() { ended <- server.Serve(t.Context(), n, mux) }()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	return strings.TrimSuffix(strings.TrimPrefix(server.AdminURL(), "http://"), "/raft")
 }
 
 func viaHuma(ctx context.Context, c *http.Client, procedure, name string) (int64, error) {
@@ -74,33 +110,27 @@ func TestStatusesAndRetries(t *testing.T) {
 		"huma": viaHuma, "connect": viaConnect,
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				g, network := rafttest.New(t, 3, app.NewMachine), new(flaky)
-				g.Leader()
-				routes(g.Node("n1"), &network.stopped)
-				routes(g.Node("n2"), &network.running)
-				g.Crash("n1")
-				g.Leader()
-				transport := client.New("http://users")
-				transport.Base = network
-				for _, want := range []struct {
-					procedure, name string
-					status          int
-					id              int64
-				}{
-					{findProcedure, "ann", 404, 0},
-					{signUpProcedure, "ann", 200, 1},
-					{signUpProcedure, "ann", 409, 0},
-					{signUpProcedure, "bob", 200, 2},
-					{findProcedure, "ann", 200, 1},
-				} {
-					network.attempts = 0
-					id, err := call(t.Context(), &http.Client{Transport: transport}, want.procedure, want.name)
-					if id != want.id || !hasStatus(err, want.status) || network.status != want.status || network.attempts < 3 {
-						t.Errorf("got %d, %v with status %d after %d attempts, want %+v", id, err, network.status, network.attempts, want)
-					}
+			network := &flaky{running: serve(t)}
+			routes(nil, &network.stopped)
+			members := client.New("http://users")
+			members.Base = network
+			for _, want := range []struct {
+				procedure, name string
+				status          int
+				id              int64
+			}{
+				{findProcedure, "ann", 404, 0},
+				{signUpProcedure, "ann", 200, 1},
+				{signUpProcedure, "ann", 409, 0},
+				{signUpProcedure, "bob", 200, 2},
+				{findProcedure, "ann", 200, 1},
+			} {
+				network.attempts = 0
+				id, err := call(t.Context(), &http.Client{Transport: members}, want.procedure, want.name)
+				if id != want.id || !hasStatus(err, want.status) || network.status != want.status || network.attempts < 3 {
+					t.Errorf("got %d, %v with status %d after %d attempts, want %+v", id, err, network.status, network.attempts, want)
 				}
-			})
+			}
 		})
 	}
 }

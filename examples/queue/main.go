@@ -30,16 +30,16 @@ func routes(n *node.Node, mux *http.ServeMux) {
 			http.Error(w, "need payload=TEXT", http.StatusBadRequest)
 			return
 		}
-		job, err := enqueue.Do(r.Context(), n, payload, service.Key(r, ""))
+		job, err := enqueue.Do(r.Context(), n, payload)
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("POST /claims", func(w http.ResponseWriter, r *http.Request) {
-		job, err := claim.Do(r.Context(), n, time.Minute, service.Key(r, ""))
+		job, err := claim.Do(r.Context(), n, time.Minute)
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("DELETE /jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
 		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // a malformed ID matches no job
-		job, err := ack.Do(r.Context(), n, id, service.Key(r, ""))
+		job, err := ack.Do(r.Context(), n, id)
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("GET /jobs", func(w http.ResponseWriter, r *http.Request) {

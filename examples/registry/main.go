@@ -35,7 +35,7 @@ func routes(n *node.Node, mux *http.ServeMux) {
 			err := service.Decode(r, &d)
 			if err == nil {
 				d.ID = idOf(r)
-				d, err = command.Do(r.Context(), n, d, service.Key(r, ""))
+				d, err = command.Do(r.Context(), n, d)
 			}
 			service.Reply(w, d, err)
 		}
@@ -49,7 +49,7 @@ func routes(n *node.Node, mux *http.ServeMux) {
 	mux.HandleFunc("POST /devices", write(register))
 	mux.HandleFunc("PUT /devices/{id}", write(change))
 	mux.HandleFunc("DELETE /devices/{id}", func(w http.ResponseWriter, r *http.Request) {
-		d, err := remove.Do(r.Context(), n, idOf(r), service.Key(r, ""))
+		d, err := remove.Do(r.Context(), n, idOf(r))
 		service.Reply(w, d, err)
 	})
 	mux.HandleFunc("GET /serials/{serial}", func(w http.ResponseWriter, r *http.Request) {

@@ -44,16 +44,16 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 			http.Error(w, "need payload=TEXT", http.StatusBadRequest)
 			return
 		}
-		job, err := enqueue.Do(r.Context(), tenant(r), payload, service.Key(r, ""))
+		job, err := enqueue.Do(r.Context(), tenant(r), payload)
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("POST /tenants/{name}/claims", func(w http.ResponseWriter, r *http.Request) {
-		job, err := claim.Do(r.Context(), tenant(r), time.Minute, service.Key(r, ""))
+		job, err := claim.Do(r.Context(), tenant(r), time.Minute)
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("DELETE /tenants/{name}/jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
 		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // a malformed ID matches no job
-		job, err := ack.Do(r.Context(), tenant(r), id, service.Key(r, ""))
+		job, err := ack.Do(r.Context(), tenant(r), id)
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("GET /tenants/{name}/jobs", func(w http.ResponseWriter, r *http.Request) {

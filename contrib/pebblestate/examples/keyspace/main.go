@@ -83,10 +83,10 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 		if err := service.Decode(r, &value); err != nil {
 			return "", err
 		}
-		return put.Do(r.Context(), c.Group(groupOf(key)), []record{{key, value}}, service.Key(r, ""))
+		return put.Do(r.Context(), c.Group(groupOf(key)), []record{{key, value}})
 	})
 	handle(mux, "DELETE /keys/{key}", func(r *http.Request, key string) (string, error) {
-		return remove.Do(r.Context(), c.Group(groupOf(key)), key, service.Key(r, ""))
+		return remove.Do(r.Context(), c.Group(groupOf(key)), key)
 	})
 	handle(mux, "GET /keys/{key}", func(r *http.Request, key string) (string, error) {
 		return get.Do(r.Context(), c.Group(groupOf(key)), key)
