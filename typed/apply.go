@@ -76,6 +76,7 @@ func (m *machine) applyAll(d *store.Data, b *fsm.Batch, from, to int) error {
 	if changed {
 		m.comparer.SetChanged(true)
 	}
+	m.tried = m.tried.unlessApplied(d.Applied)
 	m.inspections.inspectEarly(d.State, to-from)
 	m.publish(d)
 	return nil

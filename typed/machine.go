@@ -25,7 +25,9 @@ type machine struct {
 	store *store.Store
 	gate  *schema.Gate
 
-	runner     runner
+	runner runner
+	// tried is nil unless entries of the leader's latest trial are in flight.
+	tried      *effects
 	prefetcher prefetcher
 	queries    queries
 	snapshots  snapshots

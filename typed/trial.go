@@ -81,10 +81,13 @@ func (m *machine) Try(o bridge.TrialOptions, run func(bridge.Trial)) error {
 	m.checkpoints.BoundChanges()
 	defer m.checkpoints.NoteChanges()
 	m.prefetcher.beforeTrial(o.Upcoming, o.Budget)
-	t := &trial{runner: &m.runner, disk: m.store.Disk(), options: o}
+	t := &trial{runner: &m.runner, disk: m.store.Disk(), options: o, earlier: m.tried}
 	err := m.store.Try(&t.all, func(v store.View, keys keytable.Store) {
 		t.view, t.keys, t.held, t.ended = v, keys, m.store.Held(), m.store.Ended()
 		run(t)
+		if !o.Estimate {
+			m.tried = t.effects()
+		}
 	})
 	return cmp.Or(err, t.fatal)
 }
@@ -102,6 +105,14 @@ type trial struct {
 	keys        keytable.Store
 	held, ended bool
 
+	// inFlight holds the entries that were passed to Replay, until the first command is tried.
+	inFlight []raft.Entry
+	// earlier is the record of the previous trial, or nil. passed will be the entries of this trial's record, and latest is
+	// the effect of the entry that runs.
+	earlier *effects
+	passed  []effect
+	latest  effect
+
 	// replaying is true while an entry runs that is already in the log, and so can no longer be refused.
 	replaying bool
 	// fatal is set once a command has returned an error of the local disk. It voids all verdicts, and stops the member.
@@ -109,13 +120,63 @@ type trial struct {
 }
 
 // Replay implements bridge.Trial.
-func (t *trial) Replay(e raft.Entry) {
+func (t *trial) Replay(e raft.Entry) { t.inFlight = append(t.inFlight, e) }
+
+// catchUp brings the state past the entries in flight.
+func (t *trial) catchUp() {
+	if len(t.inFlight) == 0 {
+		return
+	}
+	if known := t.earlier.of(t.inFlight); known != nil {
+		t.redo(known)
+	} else {
+		t.rerun()
+	}
+	t.inFlight = nil
+}
+
+// redo repeats the effects of the entries in flight. It dispatches each entry, which updates the keys and the hold.
+func (t *trial) redo(known []effect) {
+	for i := range t.inFlight {
+		e, done := &t.inFlight[i], &known[i]
+		if c, ok := t.open(e); ok {
+			_, _ = t.step(e, &c, func() ([]byte, error) {
+				if c.Refusal != nil {
+					return c.Refusal, nil
+				}
+				t.all.Redo(done.changes)
+				return done.reply, done.err()
+			})
+		}
+	}
+	t.all.Resume(t.earlier.state)
+	// Duplicates that these entries have left are not the next command's.
+	_ = t.runner.app.state.SettleIndexes(t.view.State)
+	t.passed = known
+}
+
+// rerun runs the methods of the entries in flight.
+func (t *trial) rerun() {
 	t.replaying = true
 	defer func() { t.replaying = false }()
-	if c, ok := t.open(&e); ok {
-		// The entry has passed its own trial. If it fails now, it is not deterministic, and nothing can be done.
-		t.pass(&e, &c)
+	for i := range t.inFlight {
+		e := &t.inFlight[i]
+		t.latest = effect{id: e.ID()}
+		if c, ok := t.open(e); ok {
+			// The entry has passed its own trial. If it fails now, it is not deterministic, and nothing can be done.
+			t.pass(e, &c)
+		}
+		t.passed = append(t.passed, t.latest)
 	}
+}
+
+// effects returns the record of the trial, or nil if it has no entries. Call it before the trial is undone.
+func (t *trial) effects() *effects {
+	t.catchUp()
+	if len(t.passed) == 0 {
+		return nil
+	}
+	return &effects{t.passed, t.all.Image()}
 }
 
 // Try implements bridge.Trial. It marks the command as atomic if all members support rollback.
@@ -123,6 +184,17 @@ func (t *trial) Replay(e raft.Entry) {
 // An error that the method returns is stored in the entry. Members return that error, also to retries, and don't run
 // the command, which might panic on an older release.
 func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) {
+	t.catchUp()
+	t.latest = effect{id: e.ID()}
+	data, err := t.judge(e, maxBytes, inSession)
+	if err == nil {
+		t.passed = append(t.passed, t.latest)
+	}
+	return data, err
+}
+
+// judge runs a new command, and returns the results of [trial.Try].
+func (t *trial) judge(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) {
 	c, ok := t.open(&e)
 	if !ok {
 		return e.Data, nil
@@ -272,9 +344,12 @@ func (t *trial) runMethod(e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 		t.fatal = err
 	}
 	if err != nil || (c.Atomic && reply[0] == wire.ReplyRefusal) {
+		t.latest.reply = reply
 		return reply, err
 	}
 	r.savepoint.CheckCopies()
+	changes, complete := r.savepoint.Changes()
+	t.latest.reply, t.latest.changes, t.latest.opaque = reply, changes, !complete
 	kept = true
 	return reply, nil
 }

@@ -3,6 +3,7 @@ package typed_test
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -21,6 +22,20 @@ type mixer struct {
 	Sum    uint64
 	Cells  typed.Map[uint64, uint64]
 	Recent []uint64 `codec:",small"`
+	Spare  typed.Map[uint64, uint64]
+	Events typed.Log[uint64]
+}
+
+// replaceSomething sometimes makes a change that a later trial can't repeat without the method.
+func (m *mixer) replaceSomething() {
+	switch m.Sum >> 24 % 8 {
+	case 0:
+		m.Cells = typed.Map[uint64, uint64]{}
+	case 1:
+		m.Cells, m.Spare = m.Spare, m.Cells
+	case 2:
+		m.Events = typed.Log[uint64]{}
+	}
 }
 
 // newMixer returns a program whose command passes what it has seen to the given function, and then fails or panics for
@@ -29,9 +44,13 @@ func newMixer(saw func(raft.Index, uint64), opts ...typed.Option) (*typed.App[mi
 	app := typed.New[mixer](opts...)
 	return app, typed.Command(app, "mix", func(m *mixer, e raft.Entry, n uint64) (none, error) {
 		cell, _ := m.Cells.Get(n % 5)
+		cell += uint64(m.Spare.Len()) + uint64(crc32.ChecksumIEEE([]byte(m.Events.End())))
 		m.Sum = (m.Sum+cell+n+uint64(e.Index)+uint64(e.Time.UnixNano())+uint64(len(m.Recent)))*0x9e3779b97f4a7c15 + 1
 		m.Cells.Set(n%5, m.Sum)
 		m.Recent = append(m.Recent[len(m.Recent)/3:], n)
+		m.Spare.Set(m.Sum>>8%7, n)
+		m.Spare.Delete(m.Sum >> 16 % 7)
+		m.Events.Append(e, "", n)
 		saw(e.Index, m.Sum)
 		switch m.Sum >> 61 {
 		case 0:
@@ -39,7 +58,7 @@ func newMixer(saw func(raft.Index, uint64), opts ...typed.Option) (*typed.App[mi
 		case 1:
 			return none{}, errors.New("the mixer is full")
 		case 2:
-			m.Cells = typed.Map[uint64, uint64]{}
+			m.replaceSomething()
 		}
 		return none{}, nil
 	})
@@ -56,14 +75,14 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 	for seed := range uint64(16) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			onTrial, applying := map[raft.Index]uint64{}, false
+			onTrial, applying, untried := map[raft.Index]uint64{}, false, raft.Index(0)
 			app, mix := newMixer(func(i raft.Index, sum uint64) {
-				if applying {
+				if applying || i < untried {
 					require.Equal(t, onTrial[i], sum, "entry %d", i)
 				}
 				onTrial[i] = sum
 			}, typed.KeyLimits(time.Minute, 6, 100))
-			plain, _ := newMixer(func(raft.Index, uint64) {})
+			plain, _ := newMixer(func(raft.Index, uint64) {}, typed.NoRollback())
 			_, forgetful := newMixer(nil, typed.KeyLimits(10*time.Second, 6, 100))
 			leader, follower := on.machine(app), plain.NewMachine()
 			own, _ := bridge.GateOf("n1", leader)
@@ -88,7 +107,10 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 			}
 			for range 100 {
 				next.Time = next.Time.Add(time.Duration(r.IntN(9000)) * time.Millisecond)
-				bridge.MachineOf(leader).Try(bridge.TrialOptions{}, func(trial bridge.Trial) {
+				untried = next.Index
+				// The core drops the verdicts of some trials, and a member's own trial appends nothing.
+				appended, options := len(inFlight), bridge.TrialOptions{Estimate: r.IntN(8) == 0}
+				bridge.MachineOf(leader).Try(options, func(trial bridge.Trial) {
 					for _, e := range inFlight {
 						trial.Replay(e)
 					}
@@ -96,6 +118,9 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 						e := next
 						e.Data = draw()
 						data, err := trial.Try(e, 1<<20, false)
+						if err != nil && options.Estimate {
+							continue
+						}
 						if err != nil {
 							require.ErrorContains(t, err, "jammed")
 							delete(onTrial, e.Index)
@@ -107,6 +132,9 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 						next.Index++
 					}
 				})
+				if options.Estimate || r.IntN(8) == 0 {
+					inFlight, next.Index = inFlight[:appended], next.Index-raft.Index(len(inFlight)-appended)
+				}
 				applying = true
 				for range r.IntN(len(inFlight) + 1) {
 					require.Equal(t, follower.Apply(inFlight[0]), leader.Apply(inFlight[0]))

@@ -29,7 +29,7 @@ const (
 	maxTrialCommands = 1024
 	maxTrialBytes    = 1 << 20
 
-	// A trial first runs the uncommitted entries again. maxReplays limits how many it runs for each new command, so
+	// A trial first repeats the uncommitted entries. maxReplays limits how many it repeats for each new command, so
 	// that the work does not grow with the latency of commits. A trial that would exceed the limit waits for more
 	// commands, or for a commit.
 	maxReplays = 8

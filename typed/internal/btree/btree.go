@@ -313,7 +313,7 @@ func (t *Tree) Set(key string, value []byte) {
 		t.changes++
 	}
 	t.Reach(key)
-	t.record(key, old, existed)
+	t.record(key, old, existed, value)
 	for _, x := range t.indexes {
 		x.set(key, old, existed, value)
 	}
@@ -365,7 +365,7 @@ func (t *Tree) Delete(key string) {
 	if !ok {
 		return
 	}
-	t.record(key, value, true)
+	t.record(key, value, true, nil)
 	t.len--
 	t.changes++
 	if t.base == nil {

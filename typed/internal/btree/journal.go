@@ -1,5 +1,7 @@
 package btree
 
+import "slices"
+
 // Journal is an undo log for one or more trees. Its cost depends only on the number of changes. Rolling back to a
 // copy-on-write snapshot would work too, but then every command would copy all nodes from the root to a leaf.
 type Journal struct {
@@ -13,6 +15,8 @@ type change struct {
 	key     string
 	value   []byte
 	existed bool
+	// next is the value that was set. It is nil if the entry was deleted.
+	next []byte
 }
 
 // keptChanges is the largest undo buffer, in records, that a [Journal] keeps for reuse. Larger buffers are freed.
@@ -55,6 +59,37 @@ func (j *Journal) Undo() {
 	j.Keep()
 }
 
+// Write is a call of Set or Delete that [Journal.Redo] can repeat.
+type Write struct {
+	// tree counts the calls of [Journal.Track] before that for the changed tree.
+	tree int
+	key  string
+	// value is nil for a deletion.
+	value []byte
+}
+
+// Writes returns the changes of the tracked trees, in their order.
+func (j *Journal) Writes() []Write {
+	writes := make([]Write, len(j.changes))
+	for i, c := range j.changes {
+		writes[i] = Write{slices.Index(j.trees, c.tree), c.key, c.next}
+	}
+	return writes
+}
+
+// Redo repeats writes on the tracked trees, which must correspond to those that were tracked for [Journal.Writes]. It then
+// stops tracking, but keeps the undo log.
+func (j *Journal) Redo(writes []Write) {
+	for _, w := range writes {
+		if t := j.trees[w.tree]; w.value != nil {
+			t.Set(w.key, w.value)
+		} else {
+			t.Delete(w.key)
+		}
+	}
+	j.untrack()
+}
+
 func (j *Journal) untrack() {
 	for _, t := range j.trees {
 		t.journal = nil
@@ -64,8 +99,8 @@ func (j *Journal) untrack() {
 }
 
 // record saves an entry's old value in the undo log, if there is one.
-func (t *Tree) record(key string, value []byte, existed bool) {
+func (t *Tree) record(key string, value []byte, existed bool, next []byte) {
 	if j := t.journal; j != nil {
-		j.changes = append(j.changes, change{t, key, value, existed})
+		j.changes = append(j.changes, change{t, key, value, existed, next})
 	}
 }

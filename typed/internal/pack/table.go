@@ -170,6 +170,9 @@ func (t *Table) Track(j *btree.Journal) {
 	}
 }
 
+// SharesEntries reports whether both tables are allocated, and are shallow copies of each other.
+func (t *Table) SharesEntries(other *Table) bool { return t.tree != nil && t.tree == other.tree }
+
 // Delete removes an entry, if there is one.
 func (t *Table) Delete(key any) {
 	t.checkWrite()

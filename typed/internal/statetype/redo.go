@@ -1,0 +1,75 @@
+package statetype
+
+import (
+	"reflect"
+
+	"github.com/jraft-go/jraft/typed/internal/btree"
+	"github.com/jraft-go/jraft/typed/internal/eventlog"
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// This file repeats commands that were rolled back, without their methods. Call [Savepoint.Redo] with the [Changes] of each
+// command in turn, and then [Savepoint.Resume] with the [Image] that the last command has left.
+
+// Changes is what one command has written to the Maps and appended to the Logs of a state.
+type Changes struct {
+	writes  []btree.Write
+	appends []logAppend
+}
+
+type logAppend struct {
+	// log is an index of rollbackPlan.logs.
+	log    int
+	events eventlog.Appended
+}
+
+// Changes returns the changes since [Savepoint.Begin]. It returns false if a Map or a Log has changed in another way, as by
+// an assignment to its field.
+func (s *Savepoint) Changes() (c Changes, complete bool) {
+	for _, at := range s.plan.tables {
+		if !pack.TableIn(at.in(s.state)).SharesEntries(pack.TableIn(at.in(s.before))) {
+			return Changes{}, false
+		}
+	}
+	for i, at := range s.plan.logs {
+		events, ok := logIn(at.in(s.state)).AppendedTo(logIn(at.in(s.before)))
+		if !ok {
+			return Changes{}, false
+		}
+		if len(events) > 0 {
+			c.appends = append(c.appends, logAppend{i, events})
+		}
+	}
+	c.writes = s.journal.Writes()
+	return c, true
+}
+
+// Redo repeats the changes of a command. s must have begun with [Savepoint.Enclose], and its Maps and Logs must have the
+// content that the command has found.
+func (s *Savepoint) Redo(c Changes) {
+	for _, at := range s.plan.tables {
+		pack.TableIn(at.in(s.state)).Track(&s.journal)
+	}
+	s.journal.Redo(c.writes)
+	for _, a := range c.appends {
+		logIn(s.plan.logs[a.log].in(s.state)).Redo(a.events)
+	}
+}
+
+// Image holds all fields of a state except its Maps and Logs. No later command changes the small fields that the image
+// refers to, provided that the command has a [Savepoint].
+type Image struct{ state reflect.Value }
+
+// Image returns the present fields of the state.
+func (s *Savepoint) Image() Image { return Image{shallowCopy(s.state)} }
+
+// Resume assigns the fields of an image to the state.
+func (s *Savepoint) Resume(image Image) {
+	for _, at := range s.plan.tables {
+		*pack.TableIn(at.in(image.state)) = *pack.TableIn(at.in(s.state))
+	}
+	for _, at := range s.plan.logs {
+		*logIn(at.in(image.state)) = *logIn(at.in(s.state))
+	}
+	s.state.Set(image.state)
+}
