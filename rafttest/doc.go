@@ -23,7 +23,7 @@
 //	job, err := enqueue.Do(ctx, g.Node("n1"), "payload")
 //	g.Chaos(0, time.Minute)
 //
-// Likely bugs that have the same effect on all members, such as a lost change to a value of a typed.Map, are reported
+// A lost change to a value of a typed.Map fails the test. Other likely bugs that have the same effect on all members are reported
 // in the test's log. [WithStrictChecks] makes them fail the test.
 //
 // [Schema] fails for an edit of such an application that would break a rolling upgrade, a rollback

@@ -18,9 +18,9 @@ import (
 // The check keeps a shallow copy of each value that a command reads from a Map or stores in it, and tests afterwards
 // whether that copy has changed. So it sees only changes that are made through a pointer, slice or map.
 
-// findLostChanges replays the log, and records a warning for each command that modifies a value from a typed.Map
-// without storing it afterwards.
-func (c *checker) findLostChanges() {
+// firstLostChange replays the log, and describes the first command that modifies a value from a typed.Map without storing
+// it afterwards. It returns "" if there is none.
+func (c *checker) firstLostChange() string {
 	t := c.begin()
 	machine := t.machine.(typedMachine)
 	for i, e := range c.log {
@@ -38,18 +38,15 @@ func (c *checker) findLostChanges() {
 			if !held.hasChanged(machine) {
 				continue
 			}
-			topic := "lost change of " + held.entry.field + " in " + c.commandName(t, i)
-			if c.notes.has(topic) {
-				continue
-			}
 			if change := held.lostChange(machine, machine.TypedResult(e.Data, t.values[i])); change != "" {
-				c.notes.add(note{topic, fmt.Sprintf("%s changes %s in a copy, and the change is lost\nA typed.Map "+
+				return fmt.Sprintf("%s changes %s in a copy, and the change is lost\nA typed.Map "+
 					"hands out copies and stores copies, also of pointers, slices and maps. Make the change in "+
 					"Map.Update, or call Set after it. If it is not meant for the state, change a clone",
-					c.event(i), change)})
+					c.event(i), change)
 			}
 		}
 	}
+	return ""
 }
 
 // mapAccesses records the values that one command reads from, and writes to, the typed.Maps of the state.

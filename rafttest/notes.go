@@ -8,14 +8,12 @@ import (
 // WithStrictChecks makes the test fail for the following likely bugs in a typed command. By default they are only
 // reported in the test's log, because a correct program may do the same on purpose:
 //
-//   - The command changes a value of a typed.Map through a pointer, slice or map, and does not store the value
-//     afterwards. A forgotten Set after an assignment to the copy itself is not noticed: use Map.Update.
 //   - The command changes the state and then returns an error, in an application with typed.NoRollback.
 //   - The command panics on trial, so that the group refuses it and goes on.
 //   - The command leaves a typed.Map that is not stored different from what the function of typed.Rebuild makes.
 //
-// [Group.SameState], [Group.Chaos] and [Simulate] look for these bugs. With this option, a [Group] also looks for them
-// when its test ends.
+// [Group.SameState], [Group.Chaos] and [Simulate] look for these bugs, and always fail for a lost change to a value of a
+// typed.Map. With this option, a [Group] also looks for all of them when its test ends.
 func WithStrictChecks() Option { return func(s *settings) { s.strict = true } }
 
 // note describes a likely bug that fails the test only with [WithStrictChecks].
@@ -48,28 +46,30 @@ func (all *notes) add(found ...note) (added notes) {
 	return (*all)[before:]
 }
 
-// commandsSlip looks for the likely bugs that [WithStrictChecks] documents, and records them as warnings in c.notes. If
-// that option is set, it returns the first warning as a failure message. Otherwise it returns "".
+// commandsSlip returns a failure message for a lost change. It records the likely bugs that [WithStrictChecks] documents as
+// warnings in c.notes. If that option is set, it returns the first warning as a failure message. Otherwise it returns "".
 func (c *checker) commandsSlip(first *replayRun) string {
 	if _, typed := first.machine.(typedMachine); !typed {
 		return ""
 	}
-	c.findSlips(first)
-	if !c.strict || len(c.notes) == 0 {
-		return ""
+	if lost := c.findSlips(first); lost != "" || !c.strict || len(c.notes) == 0 {
+		return lost
 	}
 	return c.notes[0].text
 }
 
-func (c *checker) findSlips(first *replayRun) {
+func (c *checker) findSlips(first *replayRun) (lost string) {
 	if !c.strict {
 		// The checks below encode intermediate values that the program itself never stores, so its codec may panic on
 		// them. Without WithStrictChecks, that must not fail the test.
 		defer func() { _ = recover() }()
 	}
-	c.findLostChanges()
-	c.findChangesBeforeErrors(first)
-	c.findStaleMaps()
+	lost = c.firstLostChange()
+	if lost == "" {
+		c.findChangesBeforeErrors(first)
+		c.findStaleMaps()
+	}
+	return lost
 }
 
 // commandName returns the name of the command in c.log[i]. The state machine must come from package typed.

@@ -151,10 +151,16 @@ func TestMistakesOfACommandAreReported(t *testing.T) {
 		},
 	} {
 		log, failure := testHotel(t, f, (*rafttest.Group).SameState)
-		require.Empty(t, failure)
-		require.Contains(t, log, "(visit 1 with key")
-		require.Contains(t, log, want)
-		require.Equal(t, 1, strings.Count(log, "WithStrictChecks"), log)
+		report := log
+		if strings.Contains(want, "in a copy") {
+			report = failure
+			require.Empty(t, log)
+		} else {
+			require.Empty(t, failure)
+			require.Equal(t, 1, strings.Count(log, "WithStrictChecks"), log)
+		}
+		require.Contains(t, report, "(visit 1 with key")
+		require.Contains(t, report, want)
 	}
 }
 
@@ -226,7 +232,7 @@ func TestCorrectCommandsGetNoNote(t *testing.T) {
 	}
 }
 
-func TestCommandMistakeFailsOnlyAStrictTest(t *testing.T) {
+func TestOnlyALostChangeFailsATestThatIsNotStrict(t *testing.T) {
 	slow.Test(t)
 	for want, f := range map[string]visit{forgottenSet: forgetsSet, failedHalfway: failsHalfway} {
 		_, failure := testHotel(t, f, endsAtOnce, rafttest.WithStrictChecks())
@@ -239,8 +245,8 @@ func TestCommandMistakeFailsOnlyAStrictTest(t *testing.T) {
 			},
 		} {
 			log, failure := testHotel(t, f, then)
-			require.Empty(t, failure)
-			require.Equal(t, 1, strings.Count(log, want), log)
+			require.Equal(t, want == forgottenSet, failure != "", failure)
+			require.Equal(t, 1, strings.Count(log+failure, want), log+failure)
 
 			_, failure = testHotel(t, f, then, rafttest.WithStrictChecks())
 			require.Equal(t, 1, strings.Count(failure, want), failure)
@@ -254,10 +260,11 @@ func TestSimulateReportsCommandMistakes(t *testing.T) {
 		machine, commands := newHotel(f)
 		anyCommand := rafttest.WithCommands(func(r *rand.Rand) []byte { return commands[r.IntN(len(commands))] })
 		var notes noting
-		require.Empty(t, rafttest.SimulatedWithLog(t, notes.Log, 1, machine, anyCommand))
-		require.Equal(t, 1, strings.Count(notes.lines, want), notes.lines)
+		failure := rafttest.SimulatedWithLog(t, notes.Log, 1, machine, anyCommand)
+		require.Equal(t, want == forgottenSet, failure != "", failure)
+		require.Equal(t, 1, strings.Count(notes.lines+failure, want), notes.lines+failure)
 
-		failure := rafttest.Simulated(t, 1, machine, anyCommand, rafttest.WithStrictChecks())
+		failure = rafttest.Simulated(t, 1, machine, anyCommand, rafttest.WithStrictChecks())
 		require.Contains(t, failure, want)
 		_, commandsShown, _ := strings.Cut(failure, "These commands are enough to show it:")
 		require.Equal(t, 2, strings.Count(commandsShown, "\n  entry "), failure)
