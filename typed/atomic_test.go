@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -142,9 +143,9 @@ func TestAtomicCommandThatFailsChangesNothing(t *testing.T) {
 
 func TestCommandThatWouldPanicIsNotAppended(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h, log := t.Context(), newHall(), new(warnings)
+		ctx, h, log, level := t.Context(), newHall(), new(warnings), new(slog.LevelVar)
 		g := rafttest.New(t, 3, h.NewMachine, rafttest.WithOptions(func(o *node.Options) {
-			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
+			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level}))
 		}))
 		must(h.put.Do(ctx, g.Node("n1"), map[string]*hallSeat{"a": {}, "null": nil}))
 		time.Sleep(2 * time.Second) // the members record their schemas
@@ -166,12 +167,14 @@ func TestCommandThatWouldPanicIsNotAppended(t *testing.T) {
 		logged := log.take()
 		require.Equal(t, 1, strings.Count(logged, "has panicked on trial"))
 		require.Contains(t, logged, "(*hall).Hold", "the stack is logged")
-		require.Contains(t, logged, `{\"User\":\"xxx`)
-		require.Less(t, len(logged), 9000)
+		require.NotContains(t, logged, "xxx", "the argument is not logged")
 
 		time.Sleep(10 * time.Second)
+		level.Set(slog.LevelDebug)
 		_, _ = h.hold.Do(ctx, g.Node("n1"), poison)
-		require.Contains(t, log.take(), "unlogged=8")
+		logged = log.take()
+		require.Contains(t, logged, "unlogged=8")
+		require.Regexp(t, `level=DEBUG .*User\\":\\"x{400,500}\.\.\.`, logged)
 		must(h.hold.Do(ctx, g.Node("n1"), hallHold{User: "ann", Seats: []string{"a"}}, typed.Key("k")))
 		g.SameState()
 	})
@@ -347,8 +350,10 @@ func TestSmallFieldThatGrowsShowsInTheHealthReport(t *testing.T) {
 
 func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, h := t.Context(), newHall(typed.NoRollback())
-		g := rafttest.New(t, 1, h.NewMachine, quiet)
+		ctx, h, log := t.Context(), newHall(typed.NoRollback()), new(warnings)
+		g := rafttest.New(t, 1, h.NewMachine, rafttest.WithOptions(func(o *node.Options) {
+			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		}))
 		for range 5 {
 			must(h.put.Do(ctx, g.Node("n1"), freeSeats("a")))
 		}
@@ -364,8 +369,11 @@ func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 			n := g.Node("n1")
 			<-n.Done()
 			require.ErrorContains(t, n.Err(), want)
-			require.ErrorContains(t, n.Err(), `, and its argument is {"User":"secret\n\n`)
-			require.Less(t, len(n.Err().Error()), 800)
+			require.NotContains(t, n.Err().Error(), "secret")
+			withArgument := regexp.MustCompile(`.*secret.*`).FindAllString(log.take(), -1)
+			require.Len(t, withArgument, 1)
+			require.Contains(t, withArgument[0], "level=DEBUG")
+			require.Less(t, len(withArgument[0]), 1500)
 			_, err = h.holders.Do(ctx, n, none{})
 			require.NotContains(t, err.Error(), "secret")
 			g.Restart("n1")

@@ -18,7 +18,7 @@ type Panic struct {
 	// Detail optionally describes the log entry that caused the panic, for instance by the name of its command.
 	Detail string
 	// Argument describes the argument of the command that panicked, shortened if necessary. It is empty if the argument
-	// is unknown.
+	// is unknown. It is one client's data, so the text of the error omits it.
 	Argument string
 }
 
@@ -38,13 +38,6 @@ func Recovered(where string, r any) *Panic {
 // Error returns where the panic happened, and its value. A value with control characters is quoted, to prevent log
 // injection by clients.
 func (p *Panic) Error() string {
-	if p.Argument == "" {
-		return p.summary()
-	}
-	return fmt.Sprintf("%s, and its argument is %s", p.summary(), p.Argument)
-}
-
-func (p *Panic) summary() string {
 	value := fmt.Sprint(p.Cause)
 	if strings.ContainsFunc(value, unicode.IsControl) {
 		value = strconv.Quote(value)
@@ -57,26 +50,6 @@ func (p *Panic) summary() string {
 
 // Unwrap returns the panic's value as an error.
 func (p *Panic) Unwrap() error { return p.Cause }
-
-// ForCallers converts the member's fatal error into the form that is returned to callers. If a command panicked, the
-// text omits the command's argument: it is one client's data, and a service may show the error to other clients.
-func ForCallers(fault error) error {
-	if p, ok := errors.AsType[*Panic](fault); ok && p.Argument != "" {
-		return withoutArgument{fault, p.summary()}
-	}
-	return fault
-}
-
-type withoutArgument struct {
-	fault error
-	text  string
-}
-
-// Error implements error.
-func (e withoutArgument) Error() string { return e.text }
-
-// Unwrap returns the original error.
-func (e withoutArgument) Unwrap() error { return e.fault }
 
 // locatePanic returns the error for a panic of the state machine. The error names the entry, or else the batch, that
 // caused the panic. Call it from the deferred function that recovers the panic, so that it can capture the stack.
