@@ -57,8 +57,8 @@
 //
 // Two pointers to one value come back as two values, and so do maps and slices that share memory.
 // So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
-// unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, or has a
-// time in a zone, node.Node.Health has a warning that names the field.
+// unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, node.Node.Health has a warning
+// that names the field. A command that leaves a time in a zone outside a Map is refused like one that panics.
 // https://github.com/jraft-go/jraft/blob/main/docs/STATE_MACHINES.md has
 // the details.
 //

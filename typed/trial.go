@@ -20,7 +20,7 @@ import (
 )
 
 // This file implements the trials of atomic commands. Before the leader appends a command, it runs the command
-// after those that are in flight, with the index and the time that the entry will have, and then undoes them all.
+// behind those that are in flight, with the index and the time that the entry will have, and then undoes them all.
 //
 // That keeps panicking commands out of the log, where they would stop every member. Skipping a committed command is not
 // safe: a later release that fixes the panic would apply it on replay, and reach a different state.
@@ -348,6 +348,9 @@ func (t *trial) runMethod(e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 		return reply, err
 	}
 	r.savepoint.CheckCopies()
+	if !t.replaying {
+		r.savepoint.CheckZones(r.app.state, t.view.LocalTimes)
+	}
 	changes, complete := r.savepoint.Changes()
 	t.latest.reply, t.latest.changes, t.latest.opaque = reply, changes, !complete
 	kept = true

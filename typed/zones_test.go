@@ -1,6 +1,9 @@
 package typed_test
 
 import (
+	"cmp"
+	"encoding/json"
+	"math"
 	"testing"
 	"time"
 	_ "time/tzdata" // Windows has no database of zones
@@ -9,7 +12,9 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -90,5 +95,103 @@ func TestWitnessIsNotTakenForAnEarlierRelease(t *testing.T) {
 		m.(fsm.ConfigurationWatcher).OnConfiguration(raft.Configuration{Learners: []raft.Peer{{ID: "learner"}},
 			Voters: []raft.Peer{{ID: "n1"}, {ID: "n2"}, {ID: "w", Priority: raft.Witness}}, Schemas: c.schemas})
 		require.Equal(t, c.want, must(hourNextWeek.Do(t.Context(), d, day)), name)
+	}
+}
+
+type calendar struct {
+	Due      time.Time
+	Wrapped  wrappedTime
+	Meetings map[string][]*struct{ At time.Time } `codec:",small"`
+	Cached   time.Time                            `codec:"-"`
+}
+
+func TestCommandThatLeavesATimeInAZoneIsRefused(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		type billing struct {
+			Due     time.Time
+			ByOwner typed.Map[string, time.Time]
+		}
+		app := typed.New[billing]()
+		begin := typed.Command(app, "begin", func(b *billing, _ raft.Entry, zone string) (none, error) {
+			b.Due = time.Date(2027, time.March, 1, 0, 0, 0, 0, must(time.LoadLocation(zone)))
+			b.ByOwner.Set("ann", b.Due.In(must(time.LoadLocation("Asia/Tokyo"))))
+			return none{}, nil
+		})
+		g := rafttest.New(t, 3, app.NewMachine, quiet)
+
+		for _, id := range threeIDs {
+			_, err := begin.Do(t.Context(), g.Node(id), "Europe/Berlin")
+			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+			require.ErrorContains(t, err, "billing.Due would be a time in a zone")
+			require.ErrorContains(t, err, "store its UTC()")
+			must(begin.Do(t.Context(), g.Node(id), "UTC"))
+		}
+		g.SameState()
+	})
+}
+
+func TestTrialRefusesOnlyNewTimesWhoseZoneIsLost(t *testing.T) {
+	defer func(local *time.Location) { time.Local = local }(time.Local)
+	berlin, offset := must(time.LoadLocation("Europe/Berlin")), time.FixedZone("", 3600)
+	in := func(zone *time.Location) time.Time { return time.Unix(1e9, 0).In(zone) }
+	type change func(*calendar)
+	inBerlin := func(c *calendar) { c.Due = in(berlin) }
+	local := func(c *calendar) { c.Due = time.Unix(1e9, 0) }
+	wrappedLocal := func(c *calendar) { c.Wrapped.Time = time.Unix(1e9, 0) }
+	withJSON := typed.Codec(json.Marshal, json.Unmarshal)
+	for name, c := range map[string]struct {
+		// old is applied without a trial, like an entry of an earlier release.
+		old, tried change
+		// machineZone is the local zone, by default UTC.
+		machineZone    string
+		option         typed.Option
+		voterIsUnknown bool
+		refused        string
+	}{
+		"a zone":                     {tried: inBerlin, refused: "calendar.Due"},
+		"an offset":                  {tried: func(c *calendar) { c.Due = in(offset) }, refused: "calendar.Due"},
+		"a wrapper with an offset":   {tried: func(c *calendar) { c.Wrapped.Time = in(offset) }},
+		"a field that is not stored": {tried: func(c *calendar) { c.Cached = in(berlin) }},
+		"a small field": {refused: "calendar.Meetings[][].At", tried: func(c *calendar) {
+			c.Meetings["a"] = []*struct{ At time.Time }{nil, {in(berlin)}}
+		}},
+		"local time on a machine in UTC":    {tried: local},
+		"local time elsewhere":              {tried: local, machineZone: "Europe/Berlin", refused: "calendar.Due"},
+		"a wrapper in local time":           {tried: wrappedLocal, machineZone: "Europe/Berlin", refused: "calendar.Wrapped"},
+		"a wrapper that is decoded locally": {tried: wrappedLocal, machineZone: "Europe/Berlin", voterIsUnknown: true},
+		"JSON with a zone":                  {tried: inBerlin, option: withJSON, refused: "calendar.Due"},
+		"JSON with local time":              {tried: local, machineZone: "Europe/Berlin", option: withJSON},
+		"an old time stays":                 {old: inBerlin, tried: func(c *calendar) { c.Wrapped.Time = in(time.UTC) }},
+		"an old time changes":               {old: inBerlin, tried: func(c *calendar) { c.Due = c.Due.AddDate(0, 1, 0) }, refused: "calendar.Due"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			time.Local = must(time.LoadLocation(cmp.Or(c.machineZone, "Etc/UTC")))
+			app := typed.New[calendar](c.option)
+			run := typed.Command(app, "run", func(s *calendar, _ raft.Entry, old bool) (none, error) {
+				map[bool]change{true: c.old, false: c.tried}[old](s)
+				return none{}, nil
+			})
+			m := app.NewMachine()
+			own, _ := bridge.GateOf("n1", m)
+			conf := raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}, Schemas: []raft.Schema{{Members: []raft.PeerID{"n1"}, Data: own}}}
+			if c.voterIsUnknown {
+				conf.Voters = append(conf.Voters, raft.Peer{ID: "n2"})
+			}
+			m.(fsm.ConfigurationWatcher).OnConfiguration(conf)
+			if c.old != nil {
+				must(run.Result(m.Apply(raft.Entry{Index: 1, Data: run.Encode(true)})))
+			}
+
+			var err error
+			require.NoError(t, bridge.MachineOf(m).Try(bridge.TrialOptions{}, func(trial bridge.Trial) {
+				_, err = trial.Try(raft.Entry{Index: 2, Data: run.Encode(false)}, math.MaxInt, false)
+			}))
+
+			if c.refused == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, c.refused+" would be a time in a zone")
+			}
+		})
 	}
 }

@@ -13,6 +13,13 @@ var typedMutants = []mutant{
 		{"if err := a.member.checkSound(); err != nil {", "if err := error(nil); err != nil {"}}},
 	{"an unsound member continues a watch", "typed/query.go", [][2]string{{"err = handle.Open(r.node).CheckSound()", ""}}},
 	{"an unsound trial answers with an error of its disk", "typed/trial.go", [][2]string{{"t.fatal = err", ""}}},
+	{"a trial repeats the effects of void commands", "typed/trial_effects.go", [][2]string{
+		{"recorded.id == entry.ID() && !recorded.opaque", "!recorded.opaque"}}},
+	{"a trial repeats a command that has replaced a Map", "typed/trial.go", [][2]string{
+		{"changes, !complete", "changes, !complete && false"}}},
+	{"a trial does not repeat the events of a command", "typed/internal/statetype/redo.go", [][2]string{
+		{"range c.appends {", "range c.appends[:0] {"}}},
+	{"a trial passes a time in a zone", "typed/trial.go", [][2]string{{"if !t.replaying {", "if false {"}}},
 	{"an alarm rings early", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
 	{"an alarm that keeps up is not paced", "typed/alarm.go", [][2]string{
@@ -103,6 +110,11 @@ var failing = map[string]string{
 	"an unsound leader delivers events":                  "TestDivergedLeaderDeliversNoEvent",
 	"an unsound member continues a watch":                "TestDivergedMemberEndsItsWatchesAndFeeds",
 	"an unsound trial answers with an error of its disk": "TestErrorOfOneDiskIsNoAnswerOfACommand",
+
+	"a trial repeats the effects of void commands":      "TestTrialSeesExactlyWhatTheEntryWillSee",
+	"a trial repeats a command that has replaced a Map": "TestTrialSeesExactlyWhatTheEntryWillSee",
+	"a trial does not repeat the events of a command":   "TestTrialSeesExactlyWhatTheEntryWillSee",
+	"a trial passes a time in a zone":                   "TestCommandThatLeavesATimeInAZoneIsRefused",
 
 	"a delivery splits a command of an accepted size early":       "TestCallsThatHangSplitNoCommandOfAnAcceptedSize",
 	"a delivery splits early although its first event has failed": "TestAFirstEventThatFailsAloneDelaysTheNextSplit",

@@ -38,6 +38,8 @@ type Type struct {
 
 	// wrapsTimes is true if the type contains a wrapper around time.Time. See SetLocalTimes.
 	wrapsTimes bool
+	// hasTimes is true if the type contains a time.Time, or such a wrapper.
+	hasTimes bool
 
 	// copy copies a value by encoding and decoding it with the user's codec. [Type.SetCodec] sets it.
 	copy func(to, from any) error
@@ -104,7 +106,7 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 		return nil, err
 	}
 	compiled.name, compiled.rules, compiled.callsUserCode = at.path, r, c.callsUserCode
-	compiled.wrapsTimes = c.wrapsTimes
+	compiled.wrapsTimes, compiled.hasTimes = c.wrapsTimes, c.wrapsTimes || c.hasTimes
 	return compiled, nil
 }
 
@@ -121,6 +123,8 @@ type compiler struct {
 
 	// wrapsTimes is set once the analysis has found a type that only wraps a time.Time, such as struct{ time.Time }.
 	wrapsTimes bool
+	// hasTimes is set once the analysis has found a time.Time.
+	hasTimes bool
 }
 
 func newCompiler(r Rules) *compiler { return &compiler{Rules: r, types: map[reflect.Type]*Type{}} }
@@ -156,6 +160,7 @@ var timeType = reflect.TypeFor[time.Time]()
 func (c *compiler) compile(t reflect.Type, at place) (*Type, error) {
 	switch {
 	case t == timeType:
+		c.hasTimes = true
 		return &Type{form: formTime, flat: true}, nil
 	case t == reflect.TypeFor[time.Location]():
 		return nil, at.refuse("is a time zone, which depends on the machine: store its name")

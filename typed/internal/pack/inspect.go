@@ -262,11 +262,7 @@ func comesBackEqual(t *Type, key reflect.Value) (equal bool) {
 // zone reports a problem if encoding and decoding would change the time zone of t. keepsOffset says whether the
 // encoding preserves at least the UTC offset.
 func (in *Inspection) zone(at *spot, t *time.Time, keepsOffset bool) {
-	if t.Location() == time.UTC {
-		return
-	}
-	_, offset := t.Zone()
-	if start, end := t.ZoneBounds(); !start.IsZero() || !end.IsZero() || (offset != 0 && !keepsOffset) {
+	if losesZone(t, keepsOffset) {
 		in.lose(at, " is a time in a zone, which a restart loses: store its UTC(), and the name of the "+
 			"zone if you need it")
 	}

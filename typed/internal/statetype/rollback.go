@@ -112,6 +112,19 @@ func (s *Savepoint) CheckCopies() {
 	}
 }
 
+// CheckZones panics if the command has left a new time in a zone outside a Map. A member that restores a snapshot would have
+// that time in another zone, and so get other results from calendar arithmetic. Times from earlier commands are spared,
+// because those would make every command fail. For localTimes, see [Type.SetLocalTimes].
+func (s *Savepoint) CheckZones(t *Type, localTimes bool) {
+	if t.savesItself {
+		return
+	}
+	if field := t.packed.NewZonedTime(s.state.Addr().Interface(), s.before.Addr().Interface(), localTimes); field != "" {
+		panic("typed: " + field + " would be a time in a zone, which a restart loses, so that members would differ: " +
+			"store its UTC(), and the name of the zone if you need it")
+	}
+}
+
 // Oversized returns the name of a field whose last copy was larger than [MaxSmallBytes], or "". Any goroutine may call it.
 func (s *Savepoint) Oversized() string {
 	if f := s.grown.Load(); f != nil {
