@@ -23,7 +23,7 @@ func TestOverloadedGroupRefusesRoutedCommandsBeforeTheirDeadline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 0)
 		// The state has no Log, whose trimming would wait for the lock of a sleeping command, and so stop virtual time.
-		app := typed.New[int]()
+		app := typed.New[int](typed.NoRollback())
 		scan := typed.Command(app, "scan", func(sum *int, _ raft.Entry, n int) (int, error) {
 			time.Sleep(50 * time.Millisecond)
 			*sum += n
