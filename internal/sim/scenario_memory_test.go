@@ -80,9 +80,9 @@ func TestScenarioHostsKeepToTheirMemory(t *testing.T) {
 
 // The disk of each host hangs in turn, while commands arrive at the leaders and at the followers.
 func TestScenarioHostsWhoseDisksHangKeepToTheirMemory(t *testing.T) {
-	const memory, command = 2 << 10, 200
+	const memory, command = 6 << 10, 200
 	report(t, Run(Config{Swarm: calm(1), HostMemory: memory, Script: func(c *Cluster) {
-		s := c.newSite(calmHosts(4))
+		s := c.newSite(calmHosts(8))
 		for _, stuck := range s.hosts {
 			s.settle()
 			stuck.volume.Held = true
