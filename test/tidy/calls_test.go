@@ -53,13 +53,14 @@ var mayPanic = allowance{
 	"typed/internal/pack/key.go:marshaledKey":      "like Map.Set, a lookup can't go on if MarshalBinary fails",
 	"typed/internal/pack/range.go:Range.leading":   "typed.Leading says so",
 
-	"typed/internal/pack/table.go:Table.checkWrite":           "a query's mistake, which reaches its caller",
-	"rafttest/goroutines.go:watch":                            "nothing else ends a test whose virtual time stands still",
-	"rafttest/text.go:textWriter.value":                       "passes on what is no fault of memory",
-	"typed/command_send.go:method.mustEncode":                 "it says so; Do returns the error",
-	"typed/internal/statetype/rollback_copy.go:copier.detach": "it counts as a panic of the command, which a trial finds",
-	"typed/internal/statetype/rollback_copy.go:remarshal":     "it counts as a panic of the command, which a trial finds",
-	"typed/apply.go:machine.Apply":                            "Apply can't say otherwise that it did nothing",
+	"typed/internal/pack/table.go:Table.checkWrite":             "a query's mistake, which reaches its caller",
+	"rafttest/goroutines.go:watch":                              "nothing else ends a test whose virtual time stands still",
+	"rafttest/text.go:textWriter.value":                         "passes on what is no fault of memory",
+	"typed/command_send.go:method.mustEncode":                   "it says so; Do returns the error",
+	"typed/internal/statetype/rollback_copy.go:copier.detach":   "it counts as a panic of the command, which a trial finds",
+	"typed/internal/statetype/rollback_copy.go:remarshal":       "it counts as a panic of the command, which a trial finds",
+	"typed/internal/statetype/rollback.go:Savepoint.CheckZones": "only in a trial, which then refuses the command",
+	"typed/apply.go:machine.Apply":                              "Apply can't say otherwise that it did nothing",
 }
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.
