@@ -42,8 +42,7 @@ var (
 
 func routes(n *node.Node, mux *http.ServeMux) {
 	mux.HandleFunc("POST /visits/{page}", func(w http.ResponseWriter, r *http.Request) {
-		key := service.Key(r, "") // a retry with the same Idempotency-Key is applied once
-		total, err := add.Do(r.Context(), n, r.PathValue("page"), key)
+		total, err := add.Do(r.Context(), n, r.PathValue("page"))
 		service.Reply(w, total, err)
 	})
 	mux.HandleFunc("GET /visits/{page}", func(w http.ResponseWriter, r *http.Request) {
