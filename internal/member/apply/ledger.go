@@ -27,6 +27,9 @@ const maxListed = 1 << 17
 // Ledger returns the applier's record of which applied entries took effect.
 func (a *Applier) Ledger() *Ledger { return &a.ledger }
 
+// Ledger is [Applier.Ledger] of the runner's applier. Any goroutine may call it.
+func (r *Runner) Ledger() *Ledger { return r.applier.Ledger() }
+
 // note records that the entry at index i had an unusual outcome: its command was not executed (a duplicate, for
 // instance), or it completed the restore of a backup. Call note before the applied index advances to i.
 func (l *Ledger) note(i raft.Index) {
