@@ -153,38 +153,32 @@ func (f *FeedOf[T]) Follow(
 // askForWholeCommands polls for events. If the size limit cuts the answer off among the events of one command, it polls
 // for the rest and joins the answers.
 func (f *FeedOf[T]) askForWholeCommands(ctx context.Context, to Target, p poll) (pollAnswer, error) {
-	answer, err := f.ask(ctx, to, &p)
+	answer, err := f.ask(ctx, to, p)
 	for err == nil && answer.Partial {
 		begun := answer.Events
-		answer, err = f.ask(ctx, to, &poll{Prefix: p.Prefix, After: answer.Cursor})
+		answer, err = f.ask(ctx, to, poll{Prefix: p.Prefix, After: answer.Cursor})
 		answer.Events = append(begun, answer.Events...)
 	}
 	return answer, err
 }
 
 // ask sends one poll for events to a replica of the group, and decodes the answer.
-func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, error) {
-	var reply []byte
-	if routed := routerOf(to); routed != nil {
-		call, err := f.poll.method.routed(routed, p, nil)
-		call.Poll = true
-		if err == nil {
-			reply, err = routed.Query(ctx, call)
-		}
-		if err != nil {
-			return pollAnswer{}, err
-		}
-	} else {
-		r, err := f.poll.method.reader(to, p)
-		if err == nil {
-			reply, err = r.machine.Poll(ctx, r.query.name, r.arg)
-		}
-		if err != nil {
-			return pollAnswer{}, err
-		}
+func (f *FeedOf[T]) ask(ctx context.Context, to Target, p poll) (pollAnswer, error) {
+	routed := routerOf(to)
+	if routed == nil {
+		return f.poll.method.pollMember(ctx, to, p)
+	}
+	call, err := f.poll.method.routed(routed, new(p), nil)
+	if err != nil {
+		return pollAnswer{}, err
+	}
+	call.Poll = true
+	reply, err := routed.Query(ctx, call)
+	if err != nil {
+		return pollAnswer{}, err
 	}
 	var answer pollAnswer
-	err := decodeReply(querying, f.poll.method, f.answers, reply, &answer)
+	err = decodeReply(querying, f.poll.method, f.answers, reply, &answer)
 	return answer, err
 }
 

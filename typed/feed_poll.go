@@ -32,8 +32,9 @@ type polled Batch[[]byte]
 
 // pollAnswer is the response to a feed reader's request for events.
 type pollAnswer struct {
-	Events  []Event[[]byte]
-	Cursor  Cursor
+	Events []Event[[]byte]
+	Cursor Cursor
+	// History is set if there are events.
 	History string
 	// Partial is true if the size limit has cut the answer off among the events of one command. The reader must poll
 	// again for the rest.
@@ -88,6 +89,20 @@ func (a *actor) Poll(ctx context.Context, name string, arg []byte) ([]byte, erro
 	return wire.EncodeResult(a.feeds[q.feed-1].answers, &answer), nil
 }
 
+// pollMember is like [actor.Poll] for a reader in the member's own process, which needs no encoding.
+func (m *method) pollMember(ctx context.Context, to Target, p poll) (pollAnswer, error) {
+	r, err := m.readerOf(to)
+	if err != nil {
+		return pollAnswer{}, err
+	}
+	answer, err := r.machine.poll(ctx, m.feed-1, p)
+	if errors.Is(err, ErrCursor) {
+		// Return the same refusal as another process would.
+		err = m.refusalOf(querying, m.refusalReply(err)[1:])
+	}
+	return answer, err
+}
+
 func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) {
 	at, valid := eventlog.ParsePosition(string(p.After))
 	if !valid && p.After != "" {
@@ -102,14 +117,15 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 		var waiting *eventlog.Waiting
 		err := a.viewFor(ctx, func(v store.View) {
 			l := a.feeds[feed].log(v.State)
-			history = a.history(v.Restored)
 			if !valid && current {
 				at, valid = l.End(), true
 			}
 			gap = gapAfter(l, at)
 			if valid && gap == nil {
 				events, at = l.Read(at, p.Prefix, maxBatchEvents)
-				if len(events) == 0 && p.Wait {
+				if len(events) > 0 {
+					history = a.history(v.Restored)
+				} else if p.Wait {
 					waiting = readers.Add(p.Prefix, at)
 				}
 			}
@@ -156,7 +172,7 @@ func (a *actor) viewFor(ctx context.Context, f func(store.View)) error {
 	}
 	_, err := node.Query(ctx, a.member.Node(), func() (struct{}, error) {
 		return struct{}{}, a.store.View(f)
-	}, node.Mode(node.Stale))
+	}, readStale...)
 	return err
 }
 

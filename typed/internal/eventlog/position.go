@@ -1,7 +1,6 @@
 package eventlog
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -17,7 +16,10 @@ type Position struct {
 }
 
 // String returns the text of p's cursor.
-func (p Position) String() string { return fmt.Sprintf("%d-%x", p.count, p.stamp) }
+func (p Position) String() string {
+	text := strconv.AppendUint(make([]byte, 0, 40), p.count, 10)
+	return string(strconv.AppendUint(append(text, '-'), p.stamp, 16))
+}
 
 // ParsePosition is the inverse of [Position.String].
 func ParsePosition(cursor string) (p Position, ok bool) {
