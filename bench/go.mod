@@ -11,6 +11,7 @@ require (
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0
 	github.com/hashicorp/raft-wal v0.4.2
 	github.com/jraft-go/jraft v0.0.0-20270105164349-d9aa649b4bbc
+	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20270105164349-d9aa649b4bbc
 	github.com/jraft-go/jraft/contrib/pebblestate v0.0.0-20270105164349-d9aa649b4bbc
 	github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc
 	github.com/stretchr/testify v1.12.1
@@ -130,6 +131,8 @@ require (
 )
 
 replace github.com/jraft-go/jraft => ../
+
+replace github.com/jraft-go/jraft/contrib/hashicorp => ../contrib/hashicorp
 
 replace github.com/jraft-go/jraft/contrib/pebblestate => ../contrib/pebblestate
 

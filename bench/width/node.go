@@ -1,0 +1,158 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file has the rows of package node.
+
+// resultFunc returns the result of a command.
+type resultFunc func(raft.Index) any
+
+type receipt struct {
+	ID      int64
+	Owner   string
+	Balance int64
+	Tags    []string
+}
+
+func countResult(i raft.Index) any  { return int64(i) }
+func structResult(i raft.Index) any { return receipt{int64(i), "ann", 30, []string{"a", "b"}} }
+
+func writes(n *node.Node, count int, cmd []byte) load {
+	return callers(count, func(_, _ int) { must(n.Apply(ctx, cmd)) })
+}
+
+func plainWrites(count int) (feature, baseline load) {
+	return writes(leaderOf(3, newCounter), count, command), hashicorpWrites(upstream, count, command)
+}
+
+func plainReads(count int) (feature, baseline load) {
+	n := leaderOf(3, newCounter)
+	return callers(count, func(_, _ int) { must(n.Read(ctx)) }), hashicorpReads(upstream, count)
+}
+
+func largeWrites(kibibytes int) (feature, baseline load) {
+	cmd := make([]byte, kibibytes<<10)
+	return writes(leaderOf(3, newCounter), 4, cmd), hashicorpWrites(upstream, 4, cmd)
+}
+
+func followerWrites(count int) (feature, baseline load) {
+	members := start(3, newCounter)
+	return writes(members[1], count, command), writes(members[0], count, command)
+}
+
+func keyedWrites(r resultFunc) func(int) (feature, baseline load) {
+	return func(count int) (feature, baseline load) {
+		n := leaderOf(3, blank{result: r}.machine)
+		return callers(count, func(_, i int) {
+			must(n.Apply(ctx, command, node.OnceByKey(strconv.Itoa(i), time.Now().Add(time.Minute))))
+		}), writes(n, count, command)
+	}
+}
+
+func sessionWrites(count int) (feature, baseline load) {
+	n := leaderOf(3, blank{result: structResult}.machine)
+	sessions := make([]*node.Session, count)
+	for i := range sessions {
+		sessions[i] = must(n.NewSession(ctx))
+	}
+	return callers(count, func(caller, _ int) { must(sessions[caller].Apply(ctx, command)) }), writes(n, count, command)
+}
+
+func followedWrites(readers int) (feature, baseline load) {
+	n := leaderOf(1, newCounter)
+	next := must(n.Apply(ctx, command)).Index + 1
+	var got sync.WaitGroup
+	for range readers {
+		go func() {
+			for _, err := range n.FollowLog(ctx, next) {
+				check(err)
+				got.Done()
+			}
+		}()
+	}
+	return delivered(&got, readers, func(int) { must(n.Apply(ctx, command)) }), writes(leaderOf(1, newCounter), 1, command)
+}
+
+// logPages counts ten entries as one operation.
+func logPages(entries int) (feature, baseline load) {
+	n := leaderOf(1, newCounter)
+	first := must(n.Apply(ctx, command)).Index
+	writes(n, busy, command)(entries)
+	read := func(from raft.Index, left int) {
+		for _, err := range n.ReadLog(ctx, from) {
+			check(err)
+			left--
+			if left == 0 {
+				return
+			}
+		}
+	}
+	pages := max(entries/10, 1)
+	return callers(1, func(_, i int) { read(first+raft.Index(i*7919%entries), 10) }),
+		counting(pages, callers(1, func(_, _ int) { read(first, 10*pages) }))
+}
+
+// backedUp returns a member with a state of that size, the name of its backup, and a load that copies that backup.
+func backedUp(mebibytes int) (n *node.Node, backup string, copies load) {
+	n, backup = leaderOf(1, blank{countResult, mebibytes}.machine), filepath.Join(newDir(), "backup")
+	backUp(n, backup)
+	return n, backup, callers(1, func(_, _ int) {
+		from, to := must(os.Open(backup)), must(os.Create(backup+".copy"))
+		// Hide the files' own methods, with which the kernel would copy them.
+		must(io.Copy(struct{ io.Writer }{to}, struct{ io.Reader }{from}))
+		check(from.Close())
+		check(to.Close())
+	})
+}
+
+func backUp(n *node.Node, name string) {
+	must(n.Apply(ctx, command)) // so that the backup needs a new snapshot
+	f := must(os.Create(name))
+	must(n.Backup(ctx, f))
+	check(f.Close())
+}
+
+func backups(mebibytes int) (feature, baseline load) {
+	n, backup, copies := backedUp(mebibytes)
+	return callers(1, func(_, _ int) { backUp(n, backup) }), copies
+}
+
+func restores(mebibytes int) (feature, baseline load) {
+	n, backup, copies := backedUp(mebibytes)
+	return callers(1, func(_, _ int) {
+		f := must(os.Open(backup))
+		check(n.Restore(ctx, f))
+		check(f.Close())
+	}), copies
+}
+
+// hostWrites has one caller, which writes to each group in turn, on that group's leader.
+func hostWrites(groups int) (feature, baseline load) {
+	peers, links := listen(3)
+	members := map[raft.PeerID][]*node.Node{}
+	for i, p := range peers {
+		h := must(node.NewHost(node.HostOptions{ID: p.ID, Dir: newDir(), Transport: links[i], Logger: quiet, ElectionTimeout: patience}))
+		for g := range groups {
+			members[p.ID] = append(members[p.ID], must(h.Start(node.Options{
+				Group: raft.GroupID(fmt.Sprint("g", g)), Peers: peers, Bootstrap: node.BootstrapIfEmpty, StateMachine: newCounter(),
+			})))
+		}
+	}
+	var leaders []*node.Node
+	for g, n := range members[peers[0].ID] {
+		must(n.Apply(ctx, command))
+		leaders = append(leaders, members[must(n.WaitLeader(ctx)).ID][g])
+	}
+	return callers(1, func(_, i int) { must(leaders[i%groups].Apply(ctx, command)) }), writes(leaderOf(3, newCounter), 1, command)
+}
