@@ -238,15 +238,15 @@ func (c *Core) agreeToTransfer(t *transfer) {
 	t.agreed = true
 }
 
-// chooseTarget picks a target if the transfer has none. It also replaces a target that is behind in applying its log,
-// unless that target was requested by name.
+// chooseTarget picks a target if the transfer has none. It also replaces a target that is down, or behind in applying its
+// log, unless that target was requested by name.
 func (c *Core) chooseTarget(t *transfer) {
 	if t.to == "" {
 		t.to = c.successor()
 		if t.to != "" {
 			t.until = c.now + c.o.ElectionTimeout
 		}
-	} else if p := c.peer(t.to); t.anyone && !t.agreed && p != nil && c.peerReplays(p) {
+	} else if p := c.peer(t.to); t.anyone && !t.agreed && p != nil && (c.peerReplays(p) || c.isDown(p)) {
 		t.to = cmp.Or(c.successor(), t.to)
 	}
 }

@@ -398,6 +398,23 @@ func TestTransferToAnyVoterEndsOnceNoneCanWin(t *testing.T) {
 	require.False(t, r.Unknown)
 }
 
+func TestTransferToAnyVoterReplacesATargetThatHasGone(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	c.pass(testHeartbeat)
+	c.lose = only[*message.TimeoutNow]
+	id := a.transferTo("")
+	c.settle()
+	require.EqualValues(t, "c", a.leading.transfer.to)
+
+	c.member("c").crash()
+	c.breakFrom("c")
+	c.lose = nil
+	c.pass(2 * testHeartbeat)
+	r, _ := a.transferred(id)
+	require.Equal(t, Transferred{ID: id, To: "b"}, r)
+}
+
 func TestVoterThatHasReconnectedIsASuccessor(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	a := c.elect("a")
