@@ -104,7 +104,9 @@ func TestByRequestWorksWhileAMemberIsDown(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		g := newTables(t, "durable", 2)
-		send := func(member int, key string) string { return sendWithKey(g.server(member), key, "POST", "/by-request/"+key, "") }
+		send := func(member int, key string) string {
+			return sendWithKey(g.server(member), key, "POST", "/by-request/"+key, "")
+		}
 		require.Equal(t, "200 [0]", send(0, "early"))
 		require.Equal(t, "200 [0]", send(1, "early"))
 

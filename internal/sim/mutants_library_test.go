@@ -72,6 +72,10 @@ var storedKeyMutants = []mutant{
 var requestKeyMutants = []mutant{
 	{"request keys: a command gets no key", "internal/routecalls/key.go", [][2]string{{`r.Client.Key != ""`, "false"}}},
 	{"request keys: all commands share a position", "internal/routecalls/key.go", [][2]string{{"t.sequence.position++", ""}}},
+}
+
+// turnMutants need a retry that meets only some of its commands, in another order. The tests of package routecalls try every order.
+var turnMutants = []mutant{
 	{"request keys: commands don't take turns", "internal/routecalls/key.go", [][2]string{{"s.isBusy = true", "defer func() { s.position++ }()"},
 		{"t.sequence.position++", ""}}},
 	{"request keys: a failed command uses up its position", "internal/routecalls/key.go", [][2]string{{"if err == nil || (", "if true || ("}}},
