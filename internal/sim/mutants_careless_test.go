@@ -63,6 +63,12 @@ var carelessDefects = []carelessDefect{
 	{mutant{"careless: commands are not atomic", "typed/app.go", [][2]string{
 		{"r.limits, r.atomic = defaultLimits, true", "r.limits = defaultLimits"}}},
 		typedColumns, "command-.*", "wrong"},
+	{mutant{"careless: a command may leave a time in a zone", "typed/internal/statetype/rollback.go", [][2]string{
+		{`localTimes); field != "" {`, `localTimes); false {`}}},
+		typedColumns, "time-in-zone", "wrong"},
+	{mutant{"careless: a route without a key applies a retry again", "service/server.go", [][2]string{
+		{"w.route.Client = clientOf(r)", ""}}},
+		services, "keyless-retry", "wrong"},
 	{mutant{"careless: local clients get a backup without a password", "service/guard.go", [][2]string{
 		{"r.Method != http.MethodGet && r.Method != http.MethodHead", "false"}}},
 		services, "lone-process-behind-forwarder", "leaked"},

@@ -3,6 +3,7 @@ package careless
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/test/internal/table"
 )
 
@@ -18,6 +20,7 @@ import (
 var (
 	saysRefused  = regexp.MustCompile(`insufficient funds`)
 	saysPanicked = regexp.MustCompile(`panic`)
+	saysZone     = regexp.MustCompile(`Due.*UTC`)
 	saysPassword = regexp.MustCompile(`APP_PASSWORD`)
 	saysHold     = regexp.MustCompile(`--hold .*--hold=false`)
 )
@@ -54,6 +57,73 @@ func failingCommand(w *world, then sequel, cause *regexp.Regexp) {
 	kill(d.machines...)
 	start(restart, d.machines...)
 	d.mustServe()
+}
+
+// timeInZone does calendar arithmetic on a time that one machine has loaded from a snapshot, which keeps no zone.
+func timeInZone(w *world) {
+	d := w.production()
+	n1, restarted := d.machines[0], d.machines[2]
+	if c, err := n1.place(subscribeInBerlin); err != nil {
+		n1.mustExplain(err, saysZone)
+		c.MustBeGone = true
+	}
+	restarted.mustSucceed(restarted.backup) // a backup takes a snapshot
+	kill(restarted)
+	start(restart, restarted)
+	n1.mustPlace(renew)
+	d.mustServe()
+	dues := map[time.Time]*machine{}
+	for _, m := range d.machines {
+		m.mustSucceed(func() error {
+			return m.call(patience, "a read", func(ctx context.Context, p program) error {
+				v, err := p.(bookkeeper).look(ctx)
+				if err == nil {
+					dues[v.Due.UTC()] = m
+				}
+				return err
+			})
+		})
+	}
+	if len(dues) > 1 {
+		w.Raise(wrong, "linearizable reads differ: %v", dues)
+	}
+}
+
+// losesAnAnswer drops the response to the first write, as a crash or a broken connection does.
+type losesAnAnswer struct {
+	http.RoundTripper
+	hasLost bool
+}
+
+func (l *losesAnAnswer) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := l.RoundTripper.RoundTrip(r)
+	if err != nil || r.Method != http.MethodPost || l.hasLost {
+		return response, err
+	}
+	l.hasLost = true
+	_ = response.Body.Close() // the client never learns of this response
+	return nil, io.ErrUnexpectedEOF
+}
+
+// keylessRetry lets package client repeat a write to a route that passes no key: on the same machine, and on another one.
+func keylessRetry(w *world) {
+	d := w.production()
+	var urls []string
+	for _, m := range d.machines {
+		urls = append(urls, "http://"+m.httpAddr())
+		members := client.New(urls...)
+		members.Base = &losesAnAnswer{RoundTripper: w.httpLink()}
+		c := w.writes.Add(d.name)
+		err := w.Within(time.Minute, "a write with a retry", func(ctx context.Context) error {
+			_, err := client.Call[struct{}](ctx, &http.Client{Transport: members}, http.MethodPost, "/orders", order{Mark: c.Mark})
+			return err
+		})
+		d.record(c, err)
+		if err != nil {
+			w.Raise(down, "the retry of a write has failed: %v", err)
+		}
+		d.mustServe()
+	}
 }
 
 // loneService starts one process without any settings, as on a developer's machine, and writes to it.

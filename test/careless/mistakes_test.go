@@ -59,6 +59,8 @@ var mistakes = []mistake{
 
 	{"command-fails", func(w *world) { failingCommand(w, refuse, saysRefused) }, isTyped},
 	{"command-panics", func(w *world) { failingCommand(w, crash, saysPanicked) }, isTyped},
+	{"time-in-zone", timeInZone, isTyped},
+	{"keyless-retry", keylessRetry, isService},
 	{"lone-process", func(w *world) { loneService(w) }, isService},
 	{"lone-process-behind-forwarder", forwardedAdmin, isService},
 	// A cluster's backup is restored over HTTP, for which raftctl would need real time.
