@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, turnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
+		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
 		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants)
 	switch *mutantsFlag {
 	case "":
@@ -84,7 +84,7 @@ func TestMutants(t *testing.T) {
 			failSeeded(t, list, requestKeyMutants, "../../service", "RetriesUnderFaults/"+machine, "-retry-seeds", "100")
 		})
 	}
-	t.Run("turns", func(t *testing.T) { failSeeded(t, list, turnMutants, "../routecalls", "ARetry") })
+	t.Run("turns", func(t *testing.T) { failSeeded(t, list, keyTurnMutants, "../routecalls", "ARetry") })
 	t.Run("histories of protections", func(t *testing.T) { compareAll(t, list) })
 	t.Run("pool", func(t *testing.T) {
 		failSeeded(t, list, poolMutants, "../../typed/internal/checkpoint", "ChangesOfAllGroups")

@@ -74,8 +74,8 @@ var requestKeyMutants = []mutant{
 	{"request keys: all commands share a position", "internal/routecalls/key.go", [][2]string{{"t.sequence.position++", ""}}},
 }
 
-// turnMutants need a retry that meets only some of its commands, in another order. The tests of package routecalls try every order.
-var turnMutants = []mutant{
+// keyTurnMutants need a retry that meets only some of its commands, in another order. The tests of package routecalls try every order.
+var keyTurnMutants = []mutant{
 	{"request keys: commands don't take turns", "internal/routecalls/key.go", [][2]string{{"s.isBusy = true", "defer func() { s.position++ }()"},
 		{"t.sequence.position++", ""}}},
 	{"request keys: a failed command uses up its position", "internal/routecalls/key.go", [][2]string{{"if err == nil || (", "if true || ("}}},

@@ -177,7 +177,7 @@ func build(t *testing.T, pkg string, files map[string]string) (program string) {
 func TestMutantsFit(t *testing.T) {
 	named := map[string]bool{}
 	all := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, turnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
+		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
 		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants)
 	for _, m := range all {
 		require.False(t, named[m.name], "two mutants are called %q", m.name)
