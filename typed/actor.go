@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,10 +44,7 @@ type actor struct {
 	leading  atomic.Pointer[leadership]
 	panicked atomic.Pointer[string] // the value of the last panic in background work
 
-	watchers sync.Mutex
-	// changed is closed at the next state change, to wake the goroutines that watch the state. It is nil while none is
-	// waiting.
-	changed chan struct{}
+	changes changeSignal
 }
 
 // readOnlyStore is the part of a [store.Store] that an actor may use. An actor changes the state only by proposing
@@ -200,21 +196,9 @@ func (a *actor) missesChanges(cause error) error {
 }
 
 // NextChange implements bridge.Machine.
-func (a *actor) NextChange() <-chan struct{} {
-	a.watchers.Lock()
-	defer a.watchers.Unlock()
-	if a.changed == nil {
-		a.changed = make(chan struct{})
-	}
-	return a.changed
-}
+func (a *actor) NextChange() <-chan struct{} { return a.changes.next() }
 
 func (a *actor) notify() {
 	a.wakeWorkers()
-	a.watchers.Lock()
-	defer a.watchers.Unlock()
-	if a.changed != nil {
-		close(a.changed)
-		a.changed = nil
-	}
+	a.changes.notify()
 }
