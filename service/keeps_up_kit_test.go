@@ -163,8 +163,8 @@ type yard struct {
 	electionTimeout  time.Duration
 
 	network  *transport.Network
-	dirs     [4]string
-	ailments [4]ailments
+	dirs     [5]string
+	ailments [5]ailments
 	stalls   []*stall
 	// count is the result of the last acknowledged write.
 	count, keys int

@@ -148,6 +148,36 @@ func TestNoHostKeepsUpWhileItsDiskHangs(t *testing.T) {
 	})
 }
 
+// An idle leader then sends heartbeats only to the member that lags, so no quorum answers them. Nothing reads here, because a read
+// would make the leader ask a quorum.
+func TestIdleLeaderKeepsUpBesideAMemberThatLags(t *testing.T) {
+	slow.Test(t)
+	addVoters := func(y *yard) { y.voters = append(y.voters, peerNumber(3), peerNumber(4)) }
+	addLearner := func(y *yard) { y.learners = []raft.Peer{peerNumber(3)} }
+	for _, c := range []calm{
+		{name: "five voters", layers: everyLayer[1:], adjust: addVoters},
+		{name: "learner", layers: everyLayer[1:2], adjust: addLearner},
+	} {
+		for _, l := range c.layers {
+			for _, fault := range []setback{setbacks[0], setbacks[2]} {
+				bubble.Run(t, fmt.Sprintf("%s/%s/%s", l, c.name, fault.name), func(t *testing.T) {
+					y := newYard(t, l, c.adjust)
+					followers := y.others(y.leader())
+					victim := followers[len(followers)-1]
+					defer y.expectReady(false, y.others(victim)...)()
+					fault.begin(y, victim)
+					for range 24 {
+						y.write(fault.writeBytes, y.leader())
+					}
+					time.Sleep(25 * time.Second)
+					isReady, _, _ := victim.probe()
+					require.False(t, isReady && l == hostedMember, "the fault has had no effect")
+				})
+			}
+		}
+	}
+}
+
 // calm is a situation in which every member keeps up.
 type calm struct {
 	name   string

@@ -12,8 +12,10 @@ import "github.com/jraft-go/jraft/raft"
 // may then pause. In that case isLive is true, and the index stays current until the member's next input.
 func (c *Core) GroupCommit() (f Fresh, isLive bool) {
 	if l := c.leading; l != nil {
-		// A leader pauses its heartbeats only while the Hosts of a quorum are alive.
-		isLive = c.log.OwnTermCommitted() && (l.sleep.asleep || l.deferral.active || c.alone())
+		// A leader pauses its heartbeats only while the Hosts of a quorum are alive. It spares each follower that has agreed to
+		// sleep, so a quorum may get none although a follower that lags keeps the leader awake.
+		isPausing := l.deferral.active || (l.sleep.offered != 0 && c.liveQuorum())
+		isLive = c.log.OwnTermCommitted() && (isPausing || c.alone())
 	} else if c.detector.hostLive {
 		// A new leader doesn't know the commit index until it has committed an entry of its term.
 		term, _ := c.log.TermAt(c.log.Commit())

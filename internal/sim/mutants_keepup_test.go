@@ -7,6 +7,8 @@ var keepUpMutants = []mutant{
 		{"max(c.announcedCommit(), c.fresh.Index)", "c.log.Commit()"}}},
 	{"keeping up: a sleeping follower needs heartbeats", "internal/core/keeping_up.go", [][2]string{
 		{"isLive = term == c.term()", "isLive = term == 0"}}},
+	{"keeping up: an idle leader needs heartbeats until every follower sleeps", "internal/core/keeping_up.go", [][2]string{
+		{"(l.sleep.offered != 0 && c.liveQuorum())", "l.sleep.asleep"}}},
 	{"keeping up: a busy member must draw level", "internal/member/staleness.go", [][2]string{
 		{"return s.unapplied[i].after, s.latest.Index", "return 0, s.latest.Index"}}},
 	{"keeping up: an old commit index stays current", "internal/member/staleness.go", [][2]string{
