@@ -124,35 +124,51 @@ type storedError struct {
 	// errs begins with an error that has the original's text and status. Copies of those errors in the original's tree that
 	// this process can decode follow, for [errors.As] and for their own Is methods.
 	errs []error
-	// ids has the id of each error in the original's tree.
-	ids []uint64
+	// tree has each error in the original's tree.
+	tree []treeError
+}
+
+// treeError is a decoded word of the suffix that begins with treeMark.
+type treeError struct {
+	id uint64
+	// copied is nil unless the error is stored, and this process can decode it.
+	copied error
 }
 
 func (e *storedError) Error() string   { return e.errs[0].Error() }
 func (e *storedError) Unwrap() []error { return e.errs }
 
-// Is compares ids, so the process need not have returned target before.
+// Is compares ids, so the process need not have returned target before. A copy tells errors of one type and text apart.
 func (e *storedError) Is(target error) bool {
 	defer func() { _ = recover() }() // target may be a nil pointer
-	return slices.Contains(e.ids, errorID(target))
+	id := errorID(target)
+	return slices.ContainsFunc(e.tree, func(t treeError) bool {
+		return t.id == id && (t.copied == nil || fingerprintOf(t.copied) == fingerprintOf(target))
+	})
 }
 
 // decodeError is the inverse of encodeError. stored is what follows the tag.
 func decodeError(stored string) error {
 	stored, status := cutStatus(stored)
-	text, ids, copies := cutTree(stored)
+	text, tree := cutTree(stored)
 	// A copy that is no pointer also satisfies == and a type assertion. The copy of a pointer would not even satisfy errors.Is.
-	if len(ids) == 1 && len(copies) == 1 && reflect.TypeOf(copies[0]).Kind() != reflect.Pointer {
-		return copies[0]
+	if len(tree) == 1 && tree[0].copied != nil && reflect.TypeOf(tree[0].copied).Kind() != reflect.Pointer {
+		return tree[0].copied
 	}
 	plain := errors.New(text)
 	if status != 0 {
 		plain = callerr.NewStatusError(status, text)
 	}
-	if ids == nil {
-		ids = []uint64{errorID(plain)}
+	if tree == nil {
+		tree = []treeError{{id: errorID(plain)}}
 	}
-	return &storedError{append([]error{plain}, copies...), ids}
+	errs := []error{plain}
+	for _, t := range tree {
+		if t.copied != nil {
+			errs = append(errs, t.copied)
+		}
+	}
+	return &storedError{errs, tree}
 }
 
 // cutStatus removes the suffix that begins with statusMark, if there is a valid one.
@@ -167,23 +183,23 @@ func cutStatus(stored string) (rest string, status int) {
 }
 
 // cutTree removes the suffix that begins with treeMark, if there is a valid one.
-func cutTree(stored string) (text string, ids []uint64, copies []error) {
+func cutTree(stored string) (text string, tree []treeError) {
 	end := strings.LastIndex(stored, treeMark)
 	if end < 0 {
-		return stored, nil, nil
+		return stored, nil
 	}
 	for word := range strings.FieldsSeq(stored[end+len(treeMark):]) {
 		b, err := wordEncoding.DecodeString(word)
 		if err != nil || len(b) < errorIDBytes {
-			return stored, nil, nil
+			return stored, nil
 		}
-		ids = append(ids, binary.LittleEndian.Uint64(b))
+		t := treeError{id: binary.LittleEndian.Uint64(b)}
 		if own := b[errorIDBytes:]; len(own) > 0 {
-			value, err := decodeValue(own[0], own[1:])
-			if copied, ok := value.(error); ok && err == nil {
-				copies = append(copies, copied)
+			if value, err := decodeValue(own[0], own[1:]); err == nil {
+				t.copied, _ = value.(error)
 			}
 		}
+		tree = append(tree, t)
 	}
-	return stored[:end], ids, copies
+	return stored[:end], tree
 }

@@ -19,11 +19,14 @@ type (
 	codeError    string
 	missingError struct{ Name string }
 	hiddenError  struct{ code int }
+	// deniedError has the same text for every code.
+	deniedError struct{ Code int }
 )
 
 func (e codeError) Error() string            { return string(e) }
 func (e *missingError) Error() string        { return e.Name + " is missing" }
 func (e *missingError) Is(target error) bool { return target == fs.ErrNotExist }
+func (deniedError) Error() string            { return "denied" }
 func (e *hiddenError) Error() string         { return fmt.Sprint("code ", e.code) }
 
 func TestStoredErrorMatchesLikeTheOriginal(t *testing.T) {
@@ -31,7 +34,8 @@ func TestStoredErrorMatchesLikeTheOriginal(t *testing.T) {
 	notFound := callerr.NewStatusError(404, "empty")
 	gone := fmt.Errorf("gone: %w", notFound)
 	targets := []error{empty, missing, hidden, notFound, gone, callerr.NewStatusError(409, "empty"), codeError("empty"),
-		context.DeadlineExceeded, fs.ErrNotExist, syscall.ENOENT, errors.New("code 1")}
+		context.DeadlineExceeded, fs.ErrNotExist, syscall.ENOENT, errors.New("code 1"),
+		deniedError{1}, deniedError{2}, &deniedError{1}, &deniedError{2}}
 	var many []error
 	for i := range 100 {
 		many = append(many, fmt.Errorf("line %d", i))
