@@ -198,8 +198,8 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	}
 }
 
-// forgetResults reduces the stored results to keptResultBytes. A session whose results fit into an equal share of that room keeps
-// them, whatever the other sessions store. Of the other sessions, the least recently used lose their results first.
+// forgetResults reduces the stored results to keptResultBytes. A session whose results fit into its fair share of that room keeps
+// them. Of the other sessions, the least recently used lose their results first.
 func (t *sessions) forgetResults() {
 	// An error takes far more room as a Go value than in its stored form, which is enough for a retry.
 	for e := t.order.Front(); e != nil; e = e.Next() {
@@ -211,12 +211,29 @@ func (t *sessions) forgetResults() {
 			}
 		}
 	}
-	share := keptResultBytes / len(t.byID)
+	share := t.fairShare()
 	for e := t.order.Front(); e != nil && t.bytes > keptResultBytes; e = e.Next() {
 		if s := e.Value.(*session); s.resultBytes() > share {
 			t.forgetResultsOf(s)
 		}
 	}
+}
+
+// fairShare divides keptResultBytes equally among the sessions. What a session does not use goes to the others.
+func (t *sessions) fairShare() int {
+	sizes := make([]int, 0, len(t.byID))
+	for e := t.order.Front(); e != nil; e = e.Next() {
+		sizes = append(sizes, e.Value.(*session).resultBytes())
+	}
+	slices.Sort(sizes)
+	room := keptResultBytes
+	for i, size := range sizes {
+		if share := room / (len(sizes) - i); size > share {
+			return share
+		}
+		room -= size
+	}
+	return keptResultBytes
 }
 
 func (s *session) resultBytes() (total int) {

@@ -306,6 +306,26 @@ func TestOtherSessionsDontEvictASmallResult(t *testing.T) {
 	}
 }
 
+// Sessions that store little must leave their share to the others.
+func TestGreedySessionEvictsOnlyItsOwnResults(t *testing.T) {
+	results := map[string]any{"number": 7, "page": make([]byte, 64<<10), "dump": make([]byte, 1<<20)}
+	l := newSessionLog(t, &tape{result: func(command string) any { return results[command] }})
+	l.apply(begin(0), call(0, 1, "page"))
+	for s := 2; s < 1000; s++ {
+		l.apply(begin(s), call(s, 1, "number"))
+	}
+	l.apply(begin(1))
+	for n := range uint64(40) {
+		c := call(1, n+1, "dump")
+		c.Answered = 0
+		l.apply(c)
+		require.LessOrEqual(t, l.a.sessions.bytes, maxResultBytes)
+	}
+	page, _ := l.apply(call(0, 1, "page"))[0].value.([]byte)
+	require.Equal(t, 64<<10, len(page))
+	require.Equal(t, 7, l.apply(call(2, 1, "number"))[0].value)
+}
+
 // TestRestoredBackupBringsItsSessions: a command that a restore undoes may be applied again, and
 // only once.
 func TestRestoredBackupBringsItsSessions(t *testing.T) {
