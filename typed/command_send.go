@@ -217,10 +217,15 @@ func (m *method) decodeCommand(cmd []byte, arg any) (ok bool) {
 	return err == nil && string(e.Name) == m.name && e.Refusal == nil && m.args.Decode(e.Arg, arg) == nil
 }
 
+// isEnded reports whether a command's result says that the group was deleted. A retry may get a stored copy of that error.
+func isEnded(value any) bool {
+	err, _ := value.(error)
+	return errors.Is(err, store.ErrEnded)
+}
+
 // decodeValue is the non-generic implementation of [CommandOf.Result].
 func (m *method) decodeValue(value, result any) error {
-	// A retry in a session may get a stored copy of the error.
-	if err, _ := value.(error); errors.Is(err, store.ErrEnded) {
+	if isEnded(value) {
 		return applying.fail(m, raft.NotAppended, "%w", store.ErrEnded)
 	}
 	reply, _ := value.([]byte)
