@@ -42,7 +42,7 @@ func (r *response) markRoute(status int) {
 // The route may have dropped that context. Its commands then have no key, and a retry would apply them again.
 func (r *response) mayHideCommands() bool {
 	calls := r.route.Calls()
-	return isWrite(r.request) && !calls.HasFailed && !calls.MayHaveChanged() && !calls.Idempotent
+	return isWrite(r.request) && !calls.HasFailed && !calls.MayHaveChanged() && !calls.ExpectsRetries()
 }
 
 // isOfUnseenCall reports whether a write has failed in a call that lacks the request's context. Its route may have sent any

@@ -30,6 +30,9 @@ func Key(r *http.Request, scope string) typed.DoOption { return typed.ExpiringKe
 
 func scopedKey(r *http.Request, scope string) (key string, expires time.Time) {
 	key = requestKey(r)
+	if key != "" {
+		routecalls.RequestOf(r.Context()).NoteOwnKey()
+	}
 	if key != "" && scope != "" {
 		// NUL is a safe separator: no key can contain it, because net/http rejects it in headers.
 		key = scope + "\x00" + key

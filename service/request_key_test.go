@@ -357,3 +357,32 @@ func TestTheClientDoesNotRepeatTheFailureOfARouteThatDropsTheContext(t *testing.
 		}
 	})
 }
+
+func TestTheClientRepeatsARouteThatDropsTheContextButPassesItsOwnKey(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var total, calls int
+		add, get := counterSteps(t, &total)
+		for how, reply := range replies {
+			hasFailed := false
+			route := func(w http.ResponseWriter, r *http.Request) {
+				if r.Method != "POST" {
+					return
+				}
+				require.NoError(t, add(context.Background(), Key(r, "ann")))
+				if hasFailed {
+					Reply(w, 0, nil)
+					return
+				}
+				hasFailed = true
+				reply(w, tooLate(context.Background(), get))
+			}
+			members := client.New("http://n1")
+			members.Base = routeTransport{t, route}
+			_, err := client.Call[int](t.Context(), &http.Client{Transport: members}, "POST", "/", nil)
+			require.NoError(t, err, how)
+			calls++
+			require.NoError(t, get(t.Context()))
+			require.Equal(t, calls, total, how)
+		}
+	})
+}

@@ -44,7 +44,12 @@ type Summary struct {
 	HasFailed bool
 	// Idempotent is true if the route has declared that it may run more than once.
 	Idempotent bool
+	// hasOwnKey is true if the route has made a key of its own from that of the request.
+	hasOwnKey bool
 }
+
+// ExpectsRetries reports whether the route has provided for a retry, so that even its calls without the request's context are safe.
+func (s Summary) ExpectsRetries() bool { return s.Idempotent || s.hasOwnKey }
 
 // MayHaveChanged reports whether a command of the program has been applied, may have been, or may still be.
 func (s Summary) MayHaveChanged() bool { return s.commands+s.pending > 0 }
@@ -135,3 +140,6 @@ func (r *Request) NoteRefusal(err error) {
 
 // DeclareIdempotent records that the route may run more than once.
 func (r *Request) DeclareIdempotent() { r.update(func(c *Summary) { c.Idempotent = true }) }
+
+// NoteOwnKey records that the route has made a key of its own from that of the request.
+func (r *Request) NoteOwnKey() { r.update(func(c *Summary) { c.hasOwnKey = true }) }
