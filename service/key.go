@@ -48,11 +48,14 @@ func parseExpiry(date string) (expires time.Time) {
 	return expires
 }
 
-// clientOf reads the headers of a write with a key. Call it before the route, because middleware may delete credentials.
+// clientOf reads the headers of a request with a key. Call it before the route, because middleware may delete credentials.
 func clientOf(r *http.Request) routecalls.Client {
-	h := r.Header
+	key, h := requestKey(r), r.Header
+	if key == "" {
+		return routecalls.Client{}
+	}
 	return routecalls.Client{
-		Key: requestKey(r), Expires: h.Get(expiresHeader), ParseExpiry: parseExpiry, IsRetry: h.Get(retryHeader) != "",
+		Key: key, Expires: h.Get(expiresHeader), ParseExpiry: parseExpiry, IsRetry: h.Get(retryHeader) != "",
 		Credentials: [...][]string{h["Authorization"], h["Cookie"], h["X-Api-Key"]},
 	}
 }

@@ -386,3 +386,14 @@ func TestTheClientRepeatsARouteThatDropsTheContextButPassesItsOwnKey(t *testing.
 		}
 	})
 }
+
+func TestAGetWithAKeyIsAppliedOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		by := typedWay(t, startTypedTable(t), "Do")
+		for range 2 {
+			r := httptest.NewRequest("GET", "/next", nil)
+			r.Header.Set("Idempotency-Key", "k")
+			require.JSONEq(t, "[0]", throughServer(t, r, by.inOrder("a")).Body.String())
+		}
+	})
+}

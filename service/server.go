@@ -250,9 +250,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		wasEncoded: r.Header.Get("Content-Encoding") != ""}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
-	if w.keyed {
-		w.route.Client = clientOf(r)
-	}
+	w.route.Client = clientOf(r)
 	r = r.WithContext(routecalls.WithRequest(ctx, &w.route))
 	w.request = r
 	if r.ContentLength != 0 {

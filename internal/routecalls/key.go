@@ -21,9 +21,9 @@ import (
 // Invariant: an attempt uses a position only after the group has confirmed each earlier one for a command of that attempt. So
 // the commands for one group take turns, and a retry that takes another course is refused before it reaches an unused key.
 
-// Client has what the client of a write has sent along with its idempotency key. It is read-only.
+// Client has what the client of a request has sent along with its idempotency key. It is read-only.
 type Client struct {
-	// Key is empty if the request is no write, or has no key.
+	// Key is empty if the request has no key.
 	Key string
 	// Expires is the header with the key's expiry, and ParseExpiry converts it. Most requests never need the result.
 	Expires     string
