@@ -67,9 +67,11 @@ var ErrUpgrading = fmt.Errorf("%w: a member runs release 15 of the library, or d
 
 // These errors explain failures that a command with a key of its own would not have.
 var (
-	errOtherCourse = errors.New("the command has the key of its request, and an earlier attempt had other credentials, other " +
-		"commands, or another order of commands. If the route causes that, pass each command a key of its own, with service.Key or " +
-		"service.Once, and see service.ByRequest")
+	errOtherCourse = errors.New("the command has the key of its request, and an earlier attempt had other credentials, arguments " +
+		"or commands. For a token that changes, or for commands whose order varies, pass each a scope with service.Key or service.Once. " +
+		`Take the time from raft.Entry. For a random value, use the tag codec:",random", or service.ByRequest with service.Once`)
+	errAfterDoubt = errors.New("the command has the key of its request, and follows one that got no answer and may have used that key. " +
+		"To go on after such a failure, as to clean up, pass this command a scope with service.Key or service.Once")
 	errOutlasted = errors.New("the command has the key of its request. If the route outlasts that key, wrap it in service.Idempotent")
 	errNoTurn    = errors.New("the command has waited for the request's other commands, which take turns because they share its " +
 		"idempotency key. To send them side by side, pass each a key of its own, or wrap the route in service.Idempotent")
@@ -84,6 +86,8 @@ type sequence struct {
 	waiting []chan struct{}
 	// mismatched counts the waiting commands that the group has refused at the present position.
 	mismatched int
+	// isInDoubt is true if a command that got no answer may have used the present position.
+	isInDoubt bool
 }
 
 // HasKey reports whether the commands without a key must get that of the request.
@@ -128,10 +132,14 @@ func (t Turn) End(err error) error {
 	// Without the group's answer, the next command gets the same key. So the route itself may repeat a command.
 	if err == nil || (raft.OutcomeOf(err) == raft.Committed && !callerr.IsInterrupted(err)) {
 		t.sequence.position++
-		t.sequence.mismatched = 0
+		t.sequence.mismatched, t.sequence.isInDoubt = 0, false
+	} else if raft.OutcomeOf(err) != raft.NotAppended {
+		t.sequence.isInDoubt = true
 	}
 	t.sequence.passTurn()
 	switch {
+	case errors.Is(err, raft.ErrKeyReused) && t.sequence.isInDoubt:
+		return callerr.Explain(err, errAfterDoubt)
 	case errors.Is(err, raft.ErrKeyReused):
 		return callerr.Explain(err, errOtherCourse)
 	case errors.Is(err, raft.ErrKeyExpired):

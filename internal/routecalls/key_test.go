@@ -90,7 +90,7 @@ func TestARetryWithAnotherCommandRunsNothingNew(t *testing.T) {
 			require.NoError(t, g.attempt(t.Context(), "abc"))
 			err := g.attempt(t.Context(), order)
 			require.ErrorIs(t, err, raft.ErrKeyReused)
-			require.ErrorContains(t, err, "a key of its own")
+			require.ErrorContains(t, err, "service.Key")
 			require.Equal(t, []string{"a", "b", "c"}, g.ran)
 		}
 	})
@@ -130,6 +130,17 @@ func TestOnlyAnAnswerOfTheGroupUsesUpAKey(t *testing.T) {
 			position++
 		}
 	}
+}
+
+func TestARefusalSaysWhetherTheRequestItselfMayHaveUsedTheKey(t *testing.T) {
+	r, g := newRequest(), &group{}
+	end := func(err error) error { return r.SendWithKey(t.Context(), g, func(Key) error { return err }) }
+	reused := &raft.Error{Outcome: raft.NotAppended, Err: raft.ErrKeyReused}
+	require.ErrorIs(t, end(reused), errOtherCourse)
+	require.Error(t, end(&raft.Error{Outcome: raft.Unknown, Err: context.DeadlineExceeded}))
+	require.ErrorIs(t, end(reused), errAfterDoubt)
+	require.NoError(t, end(nil))
+	require.ErrorIs(t, end(reused), errOtherCourse)
 }
 
 func TestOnlyAMarkedRetryIsRefusedDuringAnUpgrade(t *testing.T) {
