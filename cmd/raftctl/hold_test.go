@@ -133,6 +133,11 @@ func TestBackupIsTriedWithoutSideEffects(t *testing.T) {
 	g.network = transport.NewNetwork(1)
 	g.start("trial")
 	ctlUntil(t, 0, "the group is held", "members", "-a", g.urls["trial"])
+	held := file + "-held"
+	ctl(t, 0, "backup", held, "-a", g.urls["trial"])
+	require.Contains(t, ctl(t, 0, "restore", held, "--hold=false", "--yes", "-a", g.urls["trial"]), "held until raftctl release")
+	require.Contains(t, ctl(t, 0, "dir", "import", g.dir("again"), held, "--hold=false", "--id", "again", "--voter", "again=again:7000"),
+		"held until raftctl release")
 	require.Contains(t, ctl(t, 0, "release", "--yes", "-a", g.urls["trial"]), "Released")
 	require.NotContains(t, ctl(t, 0, "members", "-a", g.urls["trial"]), "held")
 

@@ -202,7 +202,7 @@ func (a *Archive) open(f *file, seen []bool) (*Backup, error) {
 		seen[i] = true
 	}
 	if b.Size <= smallBytes {
-		b.acts() // while the data is still unread
+		b.kind() // while the data is still unread
 		data, err := io.ReadAll(b)
 		b.Reader = bytes.NewReader(data)
 		return b, err

@@ -34,19 +34,28 @@ type Backup struct {
 	// Meta is all that the header says about the state.
 	Meta raft.SnapshotMeta
 
-	// acts peeks at the data after the header when it is first called, and remembers the result.
-	acts func() bool
+	// kind peeks at the data after the header when it is first called, and remembers the result.
+	kind func() (isTyped, isHeld bool)
 }
 
 // Acts reports whether a group restored from this backup could fire timers or send events by itself. State machines of
 // package typed can, unless the backup marks those actions as paused. Call Acts before reading the backup.
-func (b *Backup) Acts() bool { return b.acts() }
+func (b *Backup) Acts() bool {
+	isTyped, isHeld := b.kind()
+	return isTyped && !isHeld
+}
 
-func acts(content *bufio.Reader) bool {
+// IsHeld reports whether the backup marks those actions as paused. Call it before reading the backup.
+func (b *Backup) IsHeld() bool {
+	_, isHeld := b.kind()
+	return isHeld
+}
+
+func kindOf(content *bufio.Reader) (isTyped, isHeld bool) {
 	// Ignore the error. If the backup is truncated, the caller finds out when it reads the backup.
 	head, _ := content.Peek(format.TypedHeadBytes)
 	flags, isTyped := format.TypedFlags(head)
-	return isTyped && flags&format.TypedHeld == 0
+	return isTyped, isTyped && flags&format.TypedHeld != 0
 }
 
 const (
@@ -148,7 +157,7 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 		return nil, err
 	}
 	b := &Backup{Reader: io.MultiReader(&head, buffered), Cluster: cluster, Group: group,
-		acts: sync.OnceValue(func() bool { return acts(buffered) })}
+		kind: sync.OnceValues(func() (bool, bool) { return kindOf(buffered) })}
 	if b.Size, err = snapshot.SizeOfExport(bytes.NewReader(head.Bytes())); err != nil {
 		return nil, err
 	}

@@ -23,8 +23,10 @@ const holdChoices = "add --hold for a copy, which then waits for raftctl release
 // Hold is the flag --hold.
 type Hold struct {
 	// On is true if the group must fire no timers and deliver no events until "raftctl release".
-	On      bool
-	command *cobra.Command
+	On bool
+	// isInBackup is true if a backup was taken from a held group. It loads as held, even with --hold=false.
+	isInBackup bool
+	command    *cobra.Command
 }
 
 // HoldFlag adds the flag --hold to a command.
@@ -37,10 +39,12 @@ func HoldFlag(c *cobra.Command, h *Hold) {
 // IsGiven reports whether the command line has --hold or --hold=false.
 func (h Hold) IsGiven() bool { return h.command.Flags().Changed("hold") }
 
-// Note returns a reminder to run "raftctl release" after an import or restore with --hold. Without that flag it
-// returns "".
+// Observe tells [Hold.Note] of a backup that is to be loaded. Call it before reading the backup.
+func (h *Hold) Observe(b *backupfile.Backup) { h.isInBackup = h.isInBackup || b.IsHeld() }
+
+// Note returns a reminder to run "raftctl release" if an import or restore has left a group held, and otherwise "".
 func (h Hold) Note() string {
-	if !h.On {
+	if !h.On && !h.isInBackup {
 		return ""
 	}
 	return ". Alarms, deliveries and background work are held until raftctl release"
@@ -54,6 +58,7 @@ func HoldRequired() error {
 
 // checkHold refuses a backup that would act unasked in the target group. Call it before reading the backup.
 func (t *restorer) checkHold(ctx context.Context, b *backupfile.Backup, target *remote.Client) error {
+	t.hold.Observe(b)
 	if !t.ownGroupOnly || !b.Acts() {
 		return nil
 	}

@@ -432,6 +432,7 @@ If the two groups meet, they refuse each other.`,
 			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),
 				Peers: first, Learners: others}
+			hold.Observe(b.Backup)
 			if b.Acts() && !hold.IsGiven() {
 				return backup.HoldRequired()
 			}
