@@ -154,6 +154,22 @@ func TestStatusNamesALongerRecoveredLogThatCannotWin(t *testing.T) {
 	require.Empty(t, b.Status().RefusingRecovery)
 }
 
+// Another library's formats can't name a recovery, and its refusal must not look like that of a bootstrap.
+func TestStatusNamesARefusedRecoveryThatHasNoName(t *testing.T) {
+	c := survivorsOfSeven(t, "a")
+	for _, m := range c.members {
+		m.adjust = func(o *Options) { o.Foreign = true }
+	}
+	b := c.member("b")
+	b.recover("a", "b", "c")
+	c.startAll("a", "c")
+
+	c.pass(25 * testElection)
+
+	require.Equal(t, []raft.PeerID{"a"}, b.Status().RefusingRecovery)
+	require.Empty(t, b.Status().Refusing)
+}
+
 // The first attempt gives c a last entry of a high term.
 func TestAbandonedRecoveryWinsOnlyIfNoLogWasLonger(t *testing.T) {
 	for name, ahead := range map[string][]raft.PeerID{"equal logs": nil, "a longer log": {"a"}} {
