@@ -44,7 +44,8 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 //
 // ResetPeers also asks the new voters and all former members for their last entries, for up to two election timeouts. If
 // one has a longer log, the error is [raft.ErrBadConfiguration], and names the member on which to call it instead.
-// A former member that is among the new voters, and does not answer, causes the same error.
+// A former member that is among the new voters, and does not answer, causes the same error. So does a member that has had a
+// leader under another recovery than this one, because the terms of such logs can't be compared.
 //
 // When ResetPeers returns nil, the new configuration is on this member's disk, and the file audit.log in Options.Dir
 // describes the old one.
@@ -104,7 +105,8 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // survived, use "raftctl dir recover", which also keeps the entries of the witness.
 //
 // Recover the directory with the longest log, and start the other survivors unchanged. Compare the last
-// entries that "raftctl dir status" shows, first by term and then by index.
+// entries that "raftctl dir status" shows, first by term and then by index. If two logs have had leaders under different
+// recoveries, their terms are random: read both with "raftctl dir log".
 // A new voter with a longer log refuses the recovery, and the health of the recovered member says so. But if that voter starts
 // only after the election, its log can be overwritten, with its acknowledged commands. Its member then logs a warning.
 //

@@ -197,6 +197,41 @@ func TestRunningVoterWithALongerLogRefusesARecovery(t *testing.T) {
 	}
 }
 
+// n2 has led in an abandoned attempt, whose random term must not make it look newer or older than the recovered group.
+func TestResetPeersDoesNotCompareTheLogsOfTwoRecoveries(t *testing.T) {
+	slow.Test(t)
+	for _, again := range []bool{false, true} {
+		t.Run(fmt.Sprint("n2 is recovered again: ", again), func(t *testing.T) {
+			withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, _ *logBuffer) {
+				c.stop("n3")
+				c.stop("n4")
+				require.NoError(t, c.nodes["n2"].ResetPeers(within(t, time.Minute), all[:1]))
+				c.leader()
+				c.stop("n2")
+				c.start("n3")
+				require.NoError(t, c.start("n4").ResetPeers(within(t, time.Minute), all[1:]))
+				c.write(c.leader(), 10, 20)
+				c.stop("n3")
+				time.Sleep(10 * electionTimeout)
+				voters := []raft.Peer{peer(2), peer(4)}
+				if again {
+					_, err := node.Recover(c.dirs["n2"], voters)
+					require.NoError(t, err)
+				}
+				c.start("n2")
+
+				err := c.nodes["n4"].ResetPeers(within(t, time.Minute), voters)
+
+				refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
+				require.ErrorContains(t, err, "n2 and n4 have had leaders under different recoveries")
+				c.stop("n2")
+				require.NoError(t, c.nodes["n4"].ResetPeers(within(t, time.Minute), voters[1:]))
+				require.Len(t, c.converge(), 20)
+			})
+		})
+	}
+}
+
 // Each recovery draws a random term, which must not decide whose log stays. The logs of n2 and n3 are equal.
 func TestRecoveryOfSeveralSurvivorsKeepsTheLongestLog(t *testing.T) {
 	slow.Test(t)

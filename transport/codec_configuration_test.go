@@ -37,7 +37,7 @@ func TestLargestConfigurationFitsIntoEachMessage(t *testing.T) {
 
 	for _, body := range []raft.Body{
 		&message.InstallSnapshot{Meta: raft.SnapshotMeta{Last: last, Configuration: c, Bytes: large, Files: 100_000}},
-		&message.Members{Configuration: c, Last: last, Led: true, LastLed: last},
+		&message.Members{Configuration: c, Last: last, Led: true, LastLed: last, LedUnder: last.Term},
 	} {
 		_, err := Decode(Encode(nil, &raft.Message{Group: "g", From: "a", To: "b", Term: large, Body: body}))
 		require.NoError(t, err, "%T", body)

@@ -88,6 +88,7 @@ type wireMembers struct {
 	Led           bool   `codec:"led,omitempty"`
 	LedTerm       uint64 `codec:"led_term,omitempty"`
 	LedIndex      uint64 `codec:"led_index,omitempty"`
+	LedUnder      uint64 `codec:"led_under,omitempty"`
 }
 
 type wireReadIndex struct {
@@ -171,7 +172,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireHello{b.Mismatched, uint64(b.Recovery.Term), uint64(b.Recovery.Index)}
 	case *message.Members:
 		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index),
-			uint64(b.Last.Term), uint64(b.Last.Index), b.Led, uint64(b.LastLed.Term), uint64(b.LastLed.Index)}
+			uint64(b.Last.Term), uint64(b.Last.Index), b.Led, uint64(b.LastLed.Term), uint64(b.LastLed.Index), uint64(b.LedUnder)}
 	case *message.ReadIndex:
 		w = &wireReadIndex{b.ID, b.Lease, b.Incarnation, uint64(b.Received)}
 	case *message.ReadIndexReply:
@@ -253,7 +254,7 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		}
 		last := raft.LogID{Term: raft.Term(w.LastTerm), Index: raft.Index(w.LastIndex)}
 		led := raft.LogID{Term: raft.Term(w.LedTerm), Index: raft.Index(w.LedIndex)}
-		return &message.Members{Configuration: c, Last: last, Led: w.Led, LastLed: led}, nil
+		return &message.Members{Configuration: c, Last: last, Led: w.Led, LastLed: led, LedUnder: raft.Term(w.LedUnder)}, nil
 	case kindReadIndex:
 		var w wireReadIndex
 		err := decodeMap(body, &w)

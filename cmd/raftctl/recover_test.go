@@ -107,6 +107,59 @@ func TestEarlierAttemptIsNoPartOfAMajority(t *testing.T) {
 	require.Equal(t, "ab", g.state("n2"))
 }
 
+// n3 has the longest log, and refuses the first attempt. The operator gives up its write, as the health of n1 advises.
+func TestRecoveryIsRepeatedWithoutAVoter(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3", "n4", "n5", "n6", "n7")
+	g.apply("n1", "a")
+	g.state("n2")
+	g.stop("n1")
+	g.stop("n2")
+	g.apply("n3", "b")
+	for _, id := range []raft.PeerID{"n3", "n4", "n5", "n6", "n7"} {
+		g.stop(id)
+	}
+	recoverWith := func(voters ...raft.PeerID) []string {
+		command := []string{"dir", "recover", g.dir("n1"), g.dir("n2"), "--yes"}
+		for _, id := range voters {
+			command = append(command, "--voter", fmt.Sprint(id, "=", peerOf(id).Addr))
+		}
+		return command
+	}
+	ctl(t, 0, recoverWith("n1", "n2", "n3")...)
+	require.Contains(t, ctl(t, cli.ExitFailed, recoverWith("n3", "n2", "n1")...), "there is no need to recover")
+
+	require.Contains(t, ctl(t, 0, recoverWith("n1", "n2")...), "No longer members: n3")
+
+	for _, id := range []raft.PeerID{"n3", "n2", "n1"} {
+		g.start(id)
+	}
+	require.Equal(t, "a", g.state("n1"))
+}
+
+// The terms of the two recoveries are random, so they don't tell that n1 was abandoned.
+func TestRecoveryDoesNotCompareTheLogsOfTwoRecoveries(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.state("n2")
+	for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+		g.stop(id)
+	}
+	for _, id := range []raft.PeerID{"n1", "n2"} {
+		ctl(t, 0, "dir", "recover", g.dir(id), "--yes")
+		g.start(id)
+		g.apply(id, string(id))
+		g.stop(id)
+	}
+
+	out := ctl(t, cli.ExitFailed, "dir", "recover", g.dir("n1"), g.dir("n2"), "--yes")
+
+	require.Contains(t, out, "have had leaders under different recoveries")
+}
+
 func TestRecoveryChoosesALearner(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()

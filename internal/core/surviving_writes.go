@@ -23,6 +23,8 @@ type Survivor struct {
 	Last     raft.LogID
 	// Ahead is set if the peer may have committed entries that this member lacks.
 	Ahead bool
+	// LedApart is set if the last leaders of the two logs were elected under two different recoveries. Ahead then means nothing.
+	LedApart bool
 	// MustAnswer is set for a new voter that had a copy of the log, and is not known to have lost it. The recovered group
 	// would overwrite that copy.
 	MustAnswer bool
@@ -58,6 +60,11 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 	}
 	s := &c.survivors[at]
 	s.Answered, s.Last, s.Ahead = true, b.Last, c.isSurvivorAhead(b)
+	ledUnder := b.LedUnder
+	if b.Configuration.Founded() {
+		ledUnder = b.Configuration.Recovery.Term
+	}
+	s.LedApart = message.AreTwoRecoveries(c.log.LedUnder().Term, ledUnder)
 	return true
 }
 

@@ -269,7 +269,7 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
 		}
 		if led := c.log.LastLed(); led != last {
-			answer.LastLed = led
+			answer.LastLed, answer.LedUnder = led, c.log.LedUnder().Term
 		}
 		c.send(from, answer)
 	}

@@ -95,6 +95,10 @@ func NoteRecovery(next *raft.Configuration, entry raft.LogID) {
 	}
 }
 
+// AreTwoRecoveries reports whether a and b are the terms of two different forced recoveries. Those are random, so the terms
+// of the logs that continue them don't tell which log is newer.
+func AreTwoRecoveries(a, b raft.Term) bool { return a != 0 && b != 0 && a != b }
+
 // CheckNoWitness returns an error if one of the voters is a witness, or was a witness in the previous configuration. It
 // guards forced recoveries and imports, because a witness has no state from which the group could restart.
 func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {

@@ -399,6 +399,8 @@ type Members struct {
 	Led bool
 	// LastLed is zero, unless the sender's log ends with forced recoveries. It is then the entry before them.
 	LastLed raft.LogID
+	// LedUnder is the term of the last forced recovery up to LastLed, if there is one. It is set only with LastLed.
+	LedUnder raft.Term
 }
 
 // Bulk implements [raft.Body].

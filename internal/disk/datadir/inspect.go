@@ -40,6 +40,8 @@ type Report struct {
 	Configuration raft.Configuration
 	// LastLed is Last without the forced recoveries that have found no leader.
 	LastLed raft.LogID
+	// LedUnder is the term of the last forced recovery up to LastLed, or 0.
+	LedUnder raft.Term
 
 	Snapshots      []raft.SnapshotMeta // the undamaged snapshots, newest first
 	SnapshotErrors []error             // one for each damaged snapshot
@@ -230,6 +232,7 @@ func (r *Report) load(d Dir, store logmanager.Store) error {
 	}
 	r.HardState, r.Configuration = tail.HardState(), tail.Configuration().Clone()
 	r.First, r.Last, r.LastLed = tail.First(), tail.Last(), raftlog.LastLed(tail)
+	r.LedUnder = tail.ConfigurationAt(r.LastLed.Index).Recovery.Term
 	r.Base.Index = r.First - 1
 	r.Base.Term, _ = tail.TermAt(r.Base.Index)
 	return nil

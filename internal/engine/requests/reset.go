@@ -111,6 +111,11 @@ func (c *Client) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer)
 		}
 		silent = nil
 		for _, v := range s.Survivors {
+			if v.LedApart {
+				return fmt.Errorf("%w: %s and %s have had leaders under different recoveries, so their terms don't tell which log is "+
+					"newer. Read both logs with raftctl dir log. Then stop the member whose writes you give up, and reset the peers "+
+					"on the other without it", raft.ErrBadConfiguration, v.ID, c.env.ID)
+			}
 			if v.Ahead {
 				return fmt.Errorf("%w: the log of %s ends with entry %v, and that of %s with %v, so the reset may lose "+
 					"acknowledged commands. Reset the peers on %[2]s instead. To accept the loss, use node.Force",

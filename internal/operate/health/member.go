@@ -26,9 +26,10 @@ func WhyRefused(s *core.Status) string {
 
 // WhyRecoveryRefused returns advice for the operator of a recovered member that a voter keeps from leading.
 func WhyRecoveryRefused(s *core.Status) string {
-	return fmt.Sprintf("%s refused this member's recovery, and may have writes that it lacks. Compare the logs with raftctl dir "+
-		"status. To keep those writes, recover the member that has them, with voters that run. To give them up, empty that "+
-		"member's directory and start it, or recover this member again without it", s.RefusingRecovery)
+	return fmt.Sprintf("%s refused this member's recovery, and may have writes that it lacks, unless its own health names "+
+		"another cause. Read both logs with raftctl dir log: after a recovery, a higher term does not mean a newer log. To keep those "+
+		"writes, recover the member that has them, with voters that run, and without this one. To give them up, empty that member's "+
+		"directory and start it, or recover this member again without it", s.RefusingRecovery)
 }
 
 // judgeSelf finds the problems that a member sees in itself, in any role.

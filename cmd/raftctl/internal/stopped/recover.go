@@ -220,6 +220,12 @@ func (r *recovery) decide(voters []raft.Peer) error {
 		}
 		return &cli.Failure{Text: "no directory has a sound log with all of the state", Changed: "no", Next: next, Code: cli.ExitDamage}
 	}
+	if at := slices.IndexFunc(r.Directories, r.survivor.ledApartFrom); at >= 0 {
+		ids := fmt.Sprint(r.survivor.ID, " and ", r.Directories[at].ID)
+		r.survivor = nil
+		return cli.Failed(errors.New(ids+" have had leaders under different recoveries, so their terms don't tell which log is newer"),
+			"read both logs with raftctl dir log, and name only the directories whose writes you keep")
+	}
 	r.Survivor, r.Dir = r.survivor.ID, r.survivor.Dir
 	before := &r.survivor.report.Configuration
 	newest := before
@@ -229,8 +235,11 @@ func (r *recovery) decide(voters []raft.Peer) error {
 		// membership change, even its own removal.
 		newest = &r.witness.report.Configuration
 	}
-	// An earlier recovery that has left out the witness's entries must be replaced, even if there is a majority.
-	mustRepeat := r.witness != nil && r.survivor.outvotes(r.witness)
+	// An earlier recovery must be replaced, even if there is a majority, if it has left out the witness's entries. So must one that
+	// has had no leader, if the operator now names other voters, because one voter's refusal blocks its election.
+	startsOver := len(voters) > 0 && before.Recovery == raft.LogID(r.survivor.Last) &&
+		!message.SameVoters(before, &raft.Configuration{Voters: voters})
+	mustRepeat := startsOver || (r.witness != nil && r.survivor.outvotes(r.witness))
 	if here := r.majorityOf(newest); here != "" && !mustRepeat {
 		return r.refuseForMajority(here)
 	}
@@ -356,6 +365,11 @@ func (d *directory) hasMoreThan(other *directory) bool {
 		return theirs.Less(own)
 	}
 	return raft.LogID(other.Last).Less(raft.LogID(d.Last))
+}
+
+// ledApartFrom reports whether the last leaders of two usable logs were elected under two different recoveries.
+func (d *directory) ledApartFrom(other *directory) bool {
+	return other.usable() && message.AreTwoRecoveries(d.report.LedUnder, other.report.LedUnder)
 }
 
 // replacesDiverged reports whether d has the same log as a survivor whose state has diverged, and can lead in its place. The
