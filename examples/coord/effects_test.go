@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
-	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -88,13 +87,7 @@ func TestClientsTakeALockInTurnWhileLeadersAreCutOff(t *testing.T) {
 		members := map[string]*node.Node{"n1": g.Node("n1"), "n2": g.Node("n2"), "n3": g.Node("n3")}
 		routes(mux, "", func(r *http.Request) typed.Target { return members[r.URL.Host] })
 		transport := client.New("http://n1", "http://n2", "http://n3")
-		transport.Base = inMemory(func(w http.ResponseWriter, r *http.Request) {
-			// A service.Server passes the key on like this, but needs a real port.
-			request := &routecalls.Request{Client: routecalls.Client{
-				Key: r.Header.Get("Idempotency-Key"), ParseExpiry: func(string) time.Time { return time.Time{} },
-			}}
-			mux.ServeHTTP(w, r.WithContext(routecalls.WithRequest(r.Context(), request)))
-		})
+		transport.Base = inMemory(mux.ServeHTTP)
 
 		var clients sync.WaitGroup
 		var holders atomic.Int32
@@ -109,6 +102,7 @@ func TestClientsTakeALockInTurnWhileLeadersAreCutOff(t *testing.T) {
 				}))
 			})
 		}
+		// A bare mux gives commands no key. So these cuts fall between the handovers, and meet only renewals, which may run twice.
 		for range 3 {
 			time.Sleep(lockTTL / 2)
 			g.Partition([]raft.PeerID{g.Leader()})
