@@ -24,6 +24,16 @@ type mixer struct {
 	Recent []uint64 `codec:",small"`
 	Spare  typed.Map[uint64, uint64]
 	Events typed.Log[uint64]
+	Badges typed.Map[uint64, mixerBadge]
+}
+
+type mixerBadge struct{ Number uint64 }
+
+// oldEvents is the number of events that the Log has not dropped.
+func (m *mixer) oldEvents() (count uint64) {
+	events := m.Events
+	events.Rewrite(func(string, *uint64) { count++ })
+	return count
 }
 
 // replaceSomething sometimes makes a change that a later trial can't repeat without the method.
@@ -35,23 +45,33 @@ func (m *mixer) replaceSomething() {
 		m.Cells, m.Spare = m.Spare, m.Cells
 	case 2:
 		m.Events = typed.Log[uint64]{}
+	case 3:
+		m.Events.Rewrite(func(_ string, n *uint64) { *n++ })
 	}
 }
 
 // newMixer returns a program whose command passes what it has seen to the given function, and then fails or panics for
 // some states.
-func newMixer(saw func(raft.Index, uint64), opts ...typed.Option) (*typed.App[mixer], *typed.CommandOf[uint64, none]) {
+func newMixer(saw func(raft.Index, *mixer), index typed.Option, opts ...typed.Option) (*typed.App[mixer], *typed.CommandOf[uint64, none]) {
 	app := typed.New[mixer](opts...)
+	typed.Feed(app, "events", func(m *mixer) *typed.Log[uint64] { return &m.Events })
+	byNumber := typed.Index[uint64](app, "number", func(m *mixer) *typed.Map[uint64, mixerBadge] { return &m.Badges }, "Number", index)
 	return app, typed.Command(app, "mix", func(m *mixer, e raft.Entry, n uint64) (none, error) {
 		cell, _ := m.Cells.Get(n % 5)
 		cell += uint64(m.Spare.Len()) + uint64(crc32.ChecksumIEEE([]byte(m.Events.End())))
+		cell += m.oldEvents()
+		for owner := range byNumber.Range(m, typed.Range[uint64]{}) {
+			cell = cell*7 + owner
+		}
 		m.Sum = (m.Sum+cell+n+uint64(e.Index)+uint64(e.Time.UnixNano())+uint64(len(m.Recent)))*0x9e3779b97f4a7c15 + 1
 		m.Cells.Set(n%5, m.Sum)
 		m.Recent = append(m.Recent[len(m.Recent)/3:], n)
 		m.Spare.Set(m.Sum>>8%7, n)
 		m.Spare.Delete(m.Sum >> 16 % 7)
 		m.Events.Append(e, "", n)
-		saw(e.Index, m.Sum)
+		m.Events.SetLimit(int(100 + m.Sum>>32%400))
+		m.Badges.Set(n%4, mixerBadge{m.Sum >> 40 % 16})
+		saw(e.Index, m)
 		switch m.Sum >> 61 {
 		case 0:
 			panic("the mixer has jammed")
@@ -64,8 +84,15 @@ func newMixer(saw func(raft.Index, uint64), opts ...typed.Option) (*typed.App[mi
 	})
 }
 
+// mixerReceipt returns the command with which a leader records a consumer's progress, and drops old events.
+func mixerReceipt(upTo typed.Cursor) []byte {
+	type receipt struct{ Deliveries map[string]typed.Cursor }
+	record := typed.Command(typed.New[int](), "feed/events", func(*int, raft.Entry, receipt) (none, error) { return none{}, nil })
+	return record.Encode(receipt{map[string]typed.Cursor{"audit": upTo}})
+}
+
 // A leader tries batches of commands behind any number of unapplied entries. Keys repeat, expire and fill their table,
-// and callers disagree on its limits. With odd seeds another member lacks the option, so nothing is rolled back.
+// and callers disagree on its limits. With odd seeds another member has NoRollback, so nothing is rolled back.
 func TestTrialSeesExactlyWhatTheEntryWillSee(t *testing.T) {
 	slow.Test(t)
 	onBothStorages(t, testTrialSeesWhatTheEntryWillSee)
@@ -76,14 +103,15 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			onTrial, applying, untried := map[raft.Index]uint64{}, false, raft.Index(0)
-			app, mix := newMixer(func(i raft.Index, sum uint64) {
+			var delivered typed.Cursor
+			app, mix := newMixer(func(i raft.Index, m *mixer) {
 				if applying || i < untried {
-					require.Equal(t, onTrial[i], sum, "entry %d", i)
+					require.Equal(t, onTrial[i], m.Sum, "entry %d", i)
 				}
-				onTrial[i] = sum
-			}, typed.KeyLimits(time.Minute, 6, 100))
-			plain, _ := newMixer(func(raft.Index, uint64) {}, typed.NoRollback())
-			_, forgetful := newMixer(nil, typed.KeyLimits(10*time.Second, 6, 100))
+				onTrial[i], delivered = m.Sum, m.Events.End()
+			}, typed.Unique(), typed.KeyLimits(time.Minute, 6, 100))
+			plain, _ := newMixer(func(raft.Index, *mixer) {}, typed.Option{}, typed.NoRollback())
+			_, forgetful := newMixer(nil, typed.Unique(), typed.KeyLimits(10*time.Second, 6, 100))
 			leader, follower := on.machine(app), plain.NewMachine()
 			own, _ := bridge.GateOf("n1", leader)
 			other, _ := bridge.GateOf("n2", follower)
@@ -95,13 +123,15 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 			draw := func() []byte {
 				n := r.Uint64N(12)
 				key := fmt.Sprint(n)
-				switch r.IntN(4) {
+				switch r.IntN(5) {
 				case 0:
 					return mix.Encode(n)
 				case 1:
 					return encodedFor(t, mix, n, typed.ExpiringKey(key, next.Time.Add(time.Duration(r.IntN(30)-3)*time.Second)))
 				case 2:
 					return forgetful.Encode(n, typed.Key(key))
+				case 3:
+					return mixerReceipt(delivered)
 				}
 				return mix.Encode(n, typed.Key(key))
 			}
@@ -150,7 +180,7 @@ func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 
 // encodedFor returns the bytes that Do sends with an option that Encode does not take.
 func encodedFor(t *testing.T, c *typed.CommandOf[uint64, none], n uint64, o typed.DoOption) []byte {
-	app, _ := newMixer(func(raft.Index, uint64) {})
+	app, _ := newMixer(func(raft.Index, *mixer) {}, typed.Option{})
 	d := newDirect(t, app.NewMachine())
 	func() {
 		defer func() { _ = recover() }()

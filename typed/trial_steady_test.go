@@ -39,10 +39,12 @@ type steadyLoad struct {
 	perSecond int
 	// updates is how many entries of a Map each command changes.
 	updates int
+	// delivers adds a consumer of the events, whose progress is nearly always in flight too.
+	delivers bool
 }
 
 func (l steadyLoad) String() string {
-	return fmt.Sprintf("rtt=%v/rate=%d/updates=%d", l.roundTrip, l.perSecond, l.updates)
+	return fmt.Sprintf("rtt=%v/rate=%d/updates=%d/delivers=%t", l.roundTrip, l.perSecond, l.updates, l.delivers)
 }
 
 // run sends count commands to the leader of three members. It returns how often the leader has run each command, and the
@@ -60,6 +62,10 @@ func (l steadyLoad) run(tb testing.TB, count int, begin func(), opts ...typed.Op
 		s.Recent = append(s.Recent[len(s.Recent)/8:], first)
 		return s.Orders, nil
 	})
+	if l.delivers {
+		sold := typed.Feed(app, "sold", func(s *stock) *typed.Log[int] { return &s.Sold })
+		sold.Deliver("billing", func(context.Context, string, []typed.Event[int]) error { return nil })
+	}
 	nodes := l.start(tb, app)
 	leader := nodes[must(nodes["n1"].WaitLeader(tb.Context())).ID]
 	must(leader.Apply(tb.Context(), nil))
@@ -107,8 +113,9 @@ func (l steadyLoad) start(tb testing.TB, app *typed.App[stock]) map[raft.PeerID]
 }
 
 var steadyLoads = []steadyLoad{
-	{2 * time.Millisecond, 2000, 1}, {2 * time.Millisecond, 2000, 20},
-	{40 * time.Millisecond, 200, 1}, {40 * time.Millisecond, 2000, 1}, {40 * time.Millisecond, 2000, 20},
+	{2 * time.Millisecond, 2000, 1, false}, {2 * time.Millisecond, 2000, 20, false},
+	{40 * time.Millisecond, 200, 1, false}, {40 * time.Millisecond, 2000, 1, false}, {40 * time.Millisecond, 2000, 20, false},
+	{2 * time.Millisecond, 2000, 1, true}, {40 * time.Millisecond, 200, 1, true},
 }
 
 func TestLeaderRunsACommandTwiceUnderSteadyArrivals(t *testing.T) {

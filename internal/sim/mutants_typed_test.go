@@ -18,7 +18,9 @@ var typedMutants = []mutant{
 	{"a trial repeats a command that has replaced a Map", "typed/trial.go", [][2]string{
 		{"changes, !complete", "changes, !complete && false"}}},
 	{"a trial does not repeat the events of a command", "typed/internal/statetype/redo.go", [][2]string{
-		{"range c.appends {", "range c.appends[:0] {"}}},
+		{"range c.logs {", "range c.logs[:0] {"}}},
+	{"a trial does not repeat the dropping of events", "typed/internal/eventlog/copies.go", [][2]string{
+		{"*l = c.after\n\tl.events = kept", "_ = kept"}}},
 	{"a trial passes a time in a zone", "typed/trial.go", [][2]string{{"if !t.replaying {", "if false {"}}},
 	{"an alarm rings early", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
@@ -114,6 +116,7 @@ var failing = map[string]string{
 	"a trial repeats the effects of void commands":      "TestTrialSeesExactlyWhatTheEntryWillSee",
 	"a trial repeats a command that has replaced a Map": "TestTrialSeesExactlyWhatTheEntryWillSee",
 	"a trial does not repeat the events of a command":   "TestTrialSeesExactlyWhatTheEntryWillSee",
+	"a trial does not repeat the dropping of events":    "TestTrialSeesExactlyWhatTheEntryWillSee",
 	"a trial passes a time in a zone":                   "TestCommandThatLeavesATimeInAZoneIsRefused",
 
 	"a delivery splits a command of an accepted size early":       "TestCallsThatHangSplitNoCommandOfAnAcceptedSize",

@@ -11,20 +11,20 @@ import (
 // This file repeats commands that were rolled back, without their methods. Call [Savepoint.Redo] with the [Changes] of each
 // command in turn, and then [Savepoint.Resume] with the [Image] that the last command has left.
 
-// Changes is what one command has written to the Maps and appended to the Logs of a state.
+// Changes is what one command has done to the Maps and the Logs of a state.
 type Changes struct {
-	writes  []btree.Write
-	appends []logAppend
+	writes []btree.Write
+	logs   []logChange
 }
 
-type logAppend struct {
+type logChange struct {
 	// log is an index of rollbackPlan.logs.
 	log    int
-	events eventlog.Appended
+	change *eventlog.Change
 }
 
-// Changes returns the changes since [Savepoint.Begin]. It returns false if a Map or a Log has changed in another way, as by
-// an assignment to its field.
+// Changes returns the changes since [Savepoint.Begin]. It returns false if the command has replaced a whole Map, or events
+// of a Log.
 func (s *Savepoint) Changes() (c Changes, complete bool) {
 	for _, at := range s.plan.tables {
 		if !pack.TableIn(at.in(s.state)).SharesEntries(pack.TableIn(at.in(s.before))) {
@@ -32,12 +32,12 @@ func (s *Savepoint) Changes() (c Changes, complete bool) {
 		}
 	}
 	for i, at := range s.plan.logs {
-		events, ok := logIn(at.in(s.state)).AppendedTo(logIn(at.in(s.before)))
+		change, ok := logIn(at.in(s.state)).ChangeSince(logIn(at.in(s.before)))
 		if !ok {
 			return Changes{}, false
 		}
-		if len(events) > 0 {
-			c.appends = append(c.appends, logAppend{i, events})
+		if change != nil {
+			c.logs = append(c.logs, logChange{i, change})
 		}
 	}
 	c.writes = s.journal.Writes()
@@ -51,8 +51,8 @@ func (s *Savepoint) Redo(c Changes) {
 		pack.TableIn(at.in(s.state)).Track(&s.journal)
 	}
 	s.journal.Redo(c.writes)
-	for _, a := range c.appends {
-		logIn(s.plan.logs[a.log].in(s.state)).Redo(a.events)
+	for _, l := range c.logs {
+		logIn(s.plan.logs[l.log].in(s.state)).Redo(l.change)
 	}
 }
 
