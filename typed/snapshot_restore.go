@@ -33,6 +33,8 @@ func (m *machine) install(l *loadedState, applied, restored raft.Index) {
 		return
 	}
 	m.comparer.NoteRestore(l.begun)
+	// The record of the last trial would keep the whole old state alive.
+	m.tried = nil
 	if l.Head.Held || l.Head.Staged {
 		m.actor.suspendBackground()
 	}

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -187,4 +189,28 @@ func encodedFor(t *testing.T, c *typed.CommandOf[uint64, none], n uint64, o type
 		_, _ = c.Do(t.Context(), d, n, o)
 	}()
 	return d.entry.Data
+}
+
+// A leader that is replaced while entries are in flight may get a snapshot, and then no command for a long time.
+func TestRestoreFreesTheStateOfTheLastTrial(t *testing.T) {
+	type state struct {
+		Block *[1024]byte `codec:",small"`
+	}
+	var block weak.Pointer[[1024]byte]
+	app := typed.New[state]()
+	fill := typed.Command(app, "fill", func(s *state, _ raft.Entry, _ none) (none, error) {
+		s.Block = new([1024]byte)
+		block = weak.Make(s.Block)
+		return none{}, nil
+	})
+	m := app.NewMachine()
+	require.NoError(t, bridge.MachineOf(m).Try(bridge.TrialOptions{}, func(trial bridge.Trial) {
+		must(trial.Try(raft.Entry{Term: 1, Index: 1, Data: fill.Encode(none{})}, 1<<20, false))
+	}))
+
+	restored(m, app.NewMachine())
+	runtime.GC()
+
+	require.True(t, block.Value() == nil)
+	runtime.KeepAlive(m)
 }
