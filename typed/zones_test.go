@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"math"
+	"strings"
 	"testing"
 	"time"
 	_ "time/tzdata" // Windows has no database of zones
@@ -194,4 +195,23 @@ func TestTrialRefusesOnlyNewTimesWhoseZoneIsLost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Older systems have a file for UTC with one transition, at the beginning of time.
+func TestUTCWithATransitionBeforeAllDatesIsNoZone(t *testing.T) {
+	header := func(transitions byte) string {
+		return "TZif2" + strings.Repeat("\x00", 15+15) + string(transitions) + "\x00\x00\x00\x01\x00\x00\x00\x04"
+	}
+	const zone, bigBang = "\x00\x00\x00\x00\x00\x00UTC\x00", "\xf8\x00\x00\x00\x00\x00\x00\x00\x00"
+	utc := must(time.LoadLocationFromTZData("Local", []byte(header(0)+zone+header(1)+bigBang+zone+"\nUTC0\n")))
+	app := typed.New[calendar]()
+	set := typed.Command(app, "set", func(c *calendar, _ raft.Entry, seconds int64) (none, error) {
+		c.Due = time.Unix(seconds, 0).In(utc)
+		return none{}, nil
+	})
+
+	require.NoError(t, bridge.MachineOf(app.NewMachine()).Try(bridge.TrialOptions{}, func(trial bridge.Trial) {
+		_, err := trial.Try(raft.Entry{Index: 1, Data: set.Encode(1e9)}, math.MaxInt, false)
+		require.NoError(t, err)
+	}))
 }

@@ -13,7 +13,8 @@ func losesZone(t *time.Time, keepsOffset bool) bool {
 	}
 	_, offset := t.Zone()
 	start, end := t.ZoneBounds()
-	return !start.IsZero() || !end.IsZero() || (offset != 0 && !keepsOffset)
+	// On older systems, even UTC begins with a transition, billions of years before the zero time.
+	return start.After(time.Time{}) || !end.IsZero() || (offset != 0 && !keepsOffset)
 }
 
 // NewZonedTime returns the path to a time in *v whose zone would not survive encoding, or "" if there is none. It ignores
