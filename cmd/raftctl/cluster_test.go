@@ -44,7 +44,7 @@ func programOf[S any](app *typed.App[S]) program {
 }
 
 var (
-	noteApp   = typed.New[note]()
+	noteApp   = typed.New[note](typed.NoRollback()) // so that breakNote reaches every replica
 	writeNote = typed.Command(noteApp, "write", func(n *note, _ raft.Entry, s string) (bool, error) {
 		n.Text = s
 		return true, nil
