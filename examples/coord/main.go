@@ -75,7 +75,7 @@ func holdLock(ctx context.Context, key string, urls []string) error {
 	})
 }
 
-// The commands get their keys here, because the tests run these routes without a service.Server.
+// routes passes the keys itself, because the tests run it without a service.Server.
 func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Target) {
 	mux.HandleFunc("POST "+base+"/keys/{key...}", func(w http.ResponseWriter, r *http.Request) {
 		arg := Write{Key: r.PathValue("key")}
