@@ -84,7 +84,7 @@ var causes = map[bug][]string{
 
 	changesEntry:    {"has changed the data of entry"},
 	changesResult:   {"let Apply return a copy"},
-	unrepeatable:    {"If a session repeats the command"},
+	unrepeatable:    {"If the command is retried with a key"},
 	savesClock:      {snapshotCause},
 	savesNumber:     {snapshotCause},
 	savesMapOrder:   {snapshotCause},

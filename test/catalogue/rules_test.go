@@ -63,8 +63,8 @@ var (
 	awaited atomic.Pointer[node.Node]
 )
 
-// receipt is a result that encoding/gob does not know.
-type receipt struct{ Count int64 }
+// receipt is a result that encoding/gob can't store.
+type receipt struct{ count int64 }
 
 func (r *rules) advance(index raft.Index, now time.Time) {
 	if index <= r.index || now.Before(r.now) {
