@@ -75,7 +75,6 @@ func holdLock(ctx context.Context, key string, urls []string) error {
 	})
 }
 
-// routes passes the keys itself, because the tests run it without a service.Server.
 func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Target) {
 	mux.HandleFunc("POST "+base+"/keys/{key...}", func(w http.ResponseWriter, r *http.Request) {
 		arg := Write{Key: r.PathValue("key")}
@@ -83,7 +82,7 @@ func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Tar
 			service.Reply(w, struct{}{}, err)
 			return
 		}
-		item, err := writeDuringUpgrade(r.Context(), group(r), arg, service.Key(r, ""))
+		item, err := writeDuringUpgrade(r.Context(), group(r), arg)
 		service.Reply(w, item, err)
 	})
 	mux.HandleFunc("GET "+base+"/keys/{key...}", func(w http.ResponseWriter, r *http.Request) {
@@ -97,13 +96,13 @@ func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Tar
 	mux.HandleFunc("POST "+base+"/leases", func(w http.ResponseWriter, r *http.Request) {
 		// An invalid ttl parses as 0, which the grant command rejects.
 		ttl, _ := time.ParseDuration(r.FormValue("ttl"))
-		lease, err := grant.Do(r.Context(), group(r), ttl, service.Key(r, ""))
+		lease, err := grant.Do(r.Context(), group(r), ttl)
 		service.Reply(w, lease, err)
 	})
 	mux.HandleFunc("POST "+base+"/leases/{id}", func(w http.ResponseWriter, r *http.Request) {
 		// A malformed ID parses as 0, which matches no lease.
 		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64)
-		lease, err := renew.Do(r.Context(), group(r), id, service.Key(r, ""))
+		lease, err := renew.Do(r.Context(), group(r), id)
 		service.Reply(w, lease, err)
 	})
 	mux.HandleFunc("GET "+base+"/watch", func(w http.ResponseWriter, r *http.Request) {

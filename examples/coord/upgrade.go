@@ -33,8 +33,8 @@ var (
 //
 // Unlike typed.Fallback, it never falls back in a new group, where writes fail until all members have started. A new
 // group may replace an older group, and a counter would hand out lower fencing tokens than the older group did.
-func writeDuringUpgrade(ctx context.Context, to typed.Target, w Write, key typed.DoOption) (Item, error) {
-	item, refusal := write.Do(ctx, to, w, key)
+func writeDuringUpgrade(ctx context.Context, to typed.Target, w Write, opts ...typed.DoOption) (Item, error) {
+	item, refusal := write.Do(ctx, to, w, opts...)
 	if !errors.Is(refusal, raft.ErrVersion) || raft.OutcomeOf(refusal) != raft.NotAppended {
 		return item, refusal
 	}
@@ -42,7 +42,7 @@ func writeDuringUpgrade(ctx context.Context, to typed.Target, w Write, key typed
 	// Fall back to the old command only if the group is not new: it has been written to, or a member still runs the
 	// first release, which lacks the lastRevision query.
 	case last > 0 || errors.Is(err, raft.ErrVersion):
-		return countedWrite.Do(ctx, to, w, key)
+		return countedWrite.Do(ctx, to, w, opts...)
 	case err != nil:
 		return Item{}, err
 	}
