@@ -260,10 +260,13 @@ func (p *Progress) growWindow(bytes int) {
 	p.congestionWindow = min(p.congestionWindow, p.limits.WindowBytes)
 }
 
-// shrinkWindow reduces the congestion window after a loss, which suggests that the link is overloaded.
+// shrinkWindow reduces the congestion window after a loss, which suggests that the link is overloaded, or that the
+// follower drops entries for lack of memory. Repeated losses shrink the window below one batch, or such a follower would drop most
+// of each message.
 func (p *Progress) shrinkWindow() {
 	p.slowStartThreshold = max(p.bytes/2, p.limits.BatchBytes)
-	p.congestionWindow = min(p.congestionWindow, p.limits.BatchBytes)
+	least := max(p.limits.BatchBytes/8, 1)
+	p.congestionWindow = min(p.congestionWindow, p.limits.BatchBytes, max(p.congestionWindow/2, least))
 }
 
 // Install records that the follower is being told to install snapshot s.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
 )
 
 // threeCommands is a limit that the third command of [numbered] reaches.
@@ -54,6 +55,32 @@ func TestFollowerAtItsLimitGetsMoreAfterEachWrite(t *testing.T) {
 
 	require.Equal(t, a.log.Last(), b.log.Last())
 	require.Zero(t, b.unwrittenEntries())
+}
+
+func TestFollowerAtItsLimitIsSentLittleThatItDrops(t *testing.T) {
+	c := newClusterOf(t, func(o *Options) {
+		o.CacheBytes, o.MaxPendingBytes = 1<<20, 1<<20
+		o.Replication = replicator.Limits{WindowMessages: 64, WindowBytes: 64 * threeCommands, BatchBytes: 8 * threeCommands}
+	}, "a", "b", "c")
+	a, b, commands := c.elect("a"), c.member("b"), numbered("", 600)
+	b.LimitUnwritten(threeCommands, threeCommands)
+	b.hold = true
+	sent := 0
+	c.lose = func(m *raft.Message) bool {
+		if m.To == b.id {
+			sent += len(message.EntriesOf(m.Body))
+		}
+		return false
+	}
+	a.propose(commands...)
+	c.settle()
+
+	for b.unwrittenEntries() > 0 {
+		b.writeOnce()
+	}
+
+	require.Equal(t, a.log.Last(), b.log.Last())
+	require.Less(t, sent, 5*len(commands))
 }
 
 func TestFollowerWhoseDiskHangsAtItsLimitIsSentNoMoreEntries(t *testing.T) {

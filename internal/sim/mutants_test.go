@@ -122,7 +122,7 @@ var scripted = []mutant{
 	{"a heartbeat reply ends probing", "internal/core/figure2_replication.go", [][2]string{
 		{"if b.Match > p.Match && b.Match <=", "if b.Match <="}}},
 	{"the congestion window never shrinks", "replicator/progress.go", [][2]string{
-		{"p.congestionWindow = min(p.congestionWindow, p.limits.BatchBytes)", ""}}},
+		{"p.congestionWindow = min(p.congestionWindow, p.limits.BatchBytes, max(p.congestionWindow/2, least))", "_ = least"}}},
 	{"the congestion window ignores an earlier loss", "replicator/progress.go", [][2]string{
 		{"p.slowStartThreshold = max(p.bytes/2, p.limits.BatchBytes)", ""}}},
 	{"a backup is not verified before it is restored", "snapshot/staged.go", [][2]string{
