@@ -152,6 +152,36 @@ func TestNobodyMayGoBackDuringASkip(t *testing.T) {
 	})
 }
 
+// The operator waits for the last word of each member, and a member that has skipped has no entries of the restore.
+func TestMemberThatRestartsDuringASkipSaysWhenItMayGoBack(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		isFull := &atomic.Bool{}
+		g.prepare = func(m *testMember) {
+			m.config.LogOutput = io.Discard
+			if len(g.members) > 0 {
+				m.snaps = fullStoreAt{fullStore{m.snaps, isFull}}
+			}
+		}
+		a, log := g.found(3), &strings.Builder{}
+		isFull.Store(true)
+		restore := async(func() error { return restoreAt(a, distantIndex) })
+		settle()
+		g.must(a.Shutdown())
+		require.Error(g, restore.Error())
+		// A kill right after the reset of the log leaves only the snapshot.
+		require.NoError(g, a.store.DeleteRange(must(a.store.FirstIndex()), must(a.store.LastIndex())))
+
+		a.config.LogOutput, a.config.LogLevel = log, "warn"
+		g.restart(a)
+		isFull.Store(false)
+		g.write(g.leader(), "new")
+		settle()
+		g.stop()
+
+		require.Regexp(g, "(?s)don't go back.*can go back", log.String())
+	})
+}
+
 // fullStoreAt is full only for snapshots from the distant index on.
 type fullStoreAt struct{ fullStore }
 

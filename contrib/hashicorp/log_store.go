@@ -82,6 +82,8 @@ func (s *logStore) preload() (jraft.Configuration, error) {
 		return jraft.Configuration{}, fmt.Errorf("raft: load the log: %w", err)
 	}
 	s.preloaded = &stored
+	// The previous process may have stopped during a skip, whose snapshot has a joint configuration.
+	s.warnOfRestoreEntries(s.configurations[0].Joint())
 	return s.configurations[len(s.configurations)-1], nil
 }
 
@@ -251,7 +253,7 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 			s.base.Store(max(s.base.Load(), uint64(w.Compact), uint64(w.Reset.Index)))
 		}
 		if s.failure == nil {
-			s.warnOfRestoreEntries()
+			s.warnOfRestoreEntries(s.restoring)
 		}
 		batch = batch[n:]
 	}
@@ -260,11 +262,11 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 
 // warnOfRestoreEntries logs a warning when the log receives entries from [Raft.Restore]. hashicorp/raft can't apply
 // such entries, so the member can't switch back to that library. A second message is logged once the entries have been
-// compacted.
-func (s *logStore) warnOfRestoreEntries() {
+// compacted. If maySkip is set, a joint configuration counts as part of a restore.
+func (s *logStore) warnOfRestoreEntries(maySkip bool) {
 	was := s.restoring
 	// When the log skips to the index of the backup, it drops the entries before the joint configuration of that skip has ended.
-	s.restoring = s.lastRestore.Load() > s.base.Load() || (was && s.configurations[len(s.configurations)-1].Joint())
+	s.restoring = s.lastRestore.Load() > s.base.Load() || (maySkip && s.configurations[len(s.configurations)-1].Joint())
 	switch {
 	case s.restoring && !was:
 		s.log.Warn("raft: the log has entries of a restore: don't go back to hashicorp/raft now")
