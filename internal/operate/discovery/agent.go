@@ -184,6 +184,8 @@ func (a *Agent) Waiting() string {
 // Observe passes the member's current status to the agent.
 func (a *Agent) Observe(m Member) error {
 	a.member = &m
+	// The refusal may have come from the former members of a recovered group, and no later reply need revoke it.
+	a.keptOut = a.keptOut && !a.Idle() && !a.leads()
 	// A committed entry proves that the group exists. So does a member that runs before discovery has finished, because
 	// its log must predate the autopilot.
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})

@@ -356,3 +356,23 @@ func TestHeldMemberContactsSeedsOnlyIfItIsOne(t *testing.T) {
 	require.Equal(t, []string{"a:1", "b:1"}, to)
 	require.Contains(t, a.Waiting(), "add its address to its seeds")
 }
+
+// The former members of a recovered group may return, and refuse the survivor, which they have removed.
+func TestRefusalIsForgottenWhileTheMemberIsInItsGroup(t *testing.T) {
+	voters := []raft.Peer{{ID: "a", Addr: "a:1"}, {ID: "b", Addr: "b:1"}}
+	for _, leader := range voters {
+		a := agent(t, Record{ID: "a", Dir: 1, Exists: true}, nil)
+		leaderless := Member{Configuration: raft.Configuration{Index: 5, Voters: voters}, Commit: 5}
+		led := leaderless
+		led.Leader = leader
+		require.NoError(t, a.Observe(leaderless))
+		require.NoError(t, a.processReply(&Card{StaysOut: true}))
+		require.NoError(t, a.Observe(leaderless))
+		require.Contains(t, a.Waiting(), "was removed")
+
+		require.NoError(t, a.Observe(led))
+		require.NoError(t, a.Observe(leaderless))
+
+		require.NotContains(t, a.Waiting(), "was removed")
+	}
+}
