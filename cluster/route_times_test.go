@@ -40,7 +40,7 @@ func TestRoutedCallsAreTraced(t *testing.T) {
 			return phases
 		}
 
-		require.Equal(t, map[string]time.Duration{"commit": 0, "queue": 0, "method": 0, "reply": 0}, add(r.up[leader]))
+		require.Equal(t, map[string]time.Duration{"commit": 0, "queue": 0, "trial": 0, "method": 0, "reply": 0}, add(r.up[leader]))
 		require.Equal(t, map[string]time.Duration{"leader": 0, "replica": 0}, add(r.up[other]))
 
 		// No replica sees the wait for an election, because each refuses the call at once.
