@@ -122,7 +122,8 @@ func suspectPartition(processes []Process, grace time.Duration) string {
 	for _, p := range processes {
 		present := p.Heard || p.loops(grace)
 		heard[p.Zone] = heard[p.Zone] || present
-		if p.Drained {
+		// A dead process whose replicas were replaced is about to be forgotten, and the probes already let the next process go.
+		if p.Drained || (p.wasDead && p.IsVacant) {
 			continue
 		}
 		total++

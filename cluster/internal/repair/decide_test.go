@@ -194,6 +194,28 @@ func TestCrashLoopAndDeathAreNoPartition(t *testing.T) {
 	require.Equal(t, []raft.PeerID{"n4"}, d.Dead)
 }
 
+func TestReplacedProcessAndTheNextDeathAreNoPartition(t *testing.T) {
+	for _, isVacant := range []bool{true, false} {
+		policy := Policy{DeadAfter: 10, SteadyAfter: 1}
+		w := &Watch{Interval: 1, SteadyAfter: policy.SteadyAfter, DeadAfter: policy.DeadAfter}
+		poll := func(first, second Process) Decision {
+			first.ID, second.ID = "n1", "n2"
+			processes := []Process{first, second, {ID: "n3", Heard: true}, {ID: "n4", Heard: true}}
+			w.See(processes)
+			return policy.Decide(processes, false)
+		}
+		for range 11 {
+			poll(Process{}, Process{Heard: true})
+		}
+		require.True(t, poll(Process{}, Process{}).Partitioned, "the directory still lists replicas on n1")
+
+		require.Equal(t, !isVacant, poll(Process{IsVacant: isVacant}, Process{}).Partitioned)
+
+		w = &Watch{Interval: 1, SteadyAfter: policy.SteadyAfter, DeadAfter: policy.DeadAfter}
+		require.Equal(t, !isVacant, poll(Process{IsVacant: isVacant}, Process{}).Partitioned, "under a new leader")
+	}
+}
+
 func TestSlowCrashLoopIsOnlyReported(t *testing.T) {
 	for _, uptime := range []int{45, 120, 600} {
 		w := &Watch{}

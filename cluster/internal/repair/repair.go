@@ -95,7 +95,7 @@ func (m *Loop) Run(ctx context.Context) {
 	interval := m.ElectionTimeout
 	policy := Policy{DeadAfter: m.DeadAfter,
 		SteadyAfter: min(m.DeadAfter, steadyTimeouts*interval)}
-	watch := Watch{Interval: interval, SteadyAfter: policy.SteadyAfter}
+	watch := Watch{Interval: interval, SteadyAfter: policy.SteadyAfter, DeadAfter: policy.DeadAfter}
 	pace := Pace{Interval: interval, Longest: min(pauseTimeouts*interval, m.DeadAfter/4),
 		Calm: calmTimeouts * interval}
 	outages := Outages{} // accessed only by the running round
@@ -111,6 +111,7 @@ func (m *Loop) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		m.markVacant(processes)
 		watch.See(processes)
 		s := Situation{Decision: policy.Decide(processes, listed.paused),
 			Directory: uint64(listed.index), Pulses: pulses(processes)}
@@ -160,6 +161,22 @@ func (m *Loop) poll(ctx context.Context, listed []directory.Process) []Process {
 	}
 	calls.Wait()
 	return processes
+}
+
+// markVacant sets [Process.IsVacant].
+func (m *Loop) markVacant(processes []Process) {
+	m.Read(func(s *directory.State) {
+		for i := range processes {
+			p := &processes[i]
+			p.IsVacant = !p.Heard
+			for g := range s.Groups() {
+				if !p.IsVacant {
+					break
+				}
+				p.IsVacant = !g.Lists(p.ID)
+			}
+		}
+	})
 }
 
 func pulses(processes []Process) map[raft.PeerID]Pulse {

@@ -31,6 +31,8 @@ type Process struct {
 	Zone      string
 	Drained   bool
 	NoLeaders bool
+	// IsVacant is true if the process is silent, and the directory lists no replica on it.
+	IsVacant bool
 
 	// Heard is true if the process answered the last poll.
 	Heard bool
@@ -49,6 +51,9 @@ type Process struct {
 	recentRestarts int
 	// lastRun is the Run of the last pulse that the process has sent. It is 0 until the first pulse.
 	lastRun uint64
+	// wasDead is true if the process has not answered since it was away for Watch.DeadAfter. It is also true if the process
+	// has never answered this Watch, because an earlier leader may have found it dead.
+	wasDead bool
 }
 
 // loopRestarts is the number of restarts that make a crash loop. An upgrade and its rollback take only two.
@@ -73,6 +78,8 @@ type Watch struct {
 	Interval time.Duration // minimum time between polls
 	// SteadyAfter is how long a process must answer without interruption to count as reliable again.
 	SteadyAfter time.Duration
+	// DeadAfter is that of the [Policy].
+	DeadAfter time.Duration
 
 	before map[raft.PeerID]Process
 }
@@ -105,6 +112,7 @@ func (w *Watch) countRuns(p *Process) {
 	before, seen := w.before[p.ID]
 	p.For, p.restarts, p.lastRun = 0, before.restarts, cmp.Or(p.Pulse.Run, before.lastRun)
 	p.recentRestarts = before.recentRestarts
+	p.wasDead = !p.Heard && (!seen || before.wasDead || before.Away >= w.DeadAfter)
 	if before.lastRun != 0 && p.lastRun != before.lastRun {
 		p.restarts++
 		p.recentRestarts++
