@@ -147,7 +147,7 @@ func EncodedBytes(m *raft.Message) int {
 	case *message.Locate:
 		n += smallBodyBytes + len(b.Addr)
 	case *message.RequestVote:
-		n += smallBodyBytes + len(b.Addr)
+		n += 2*smallBodyBytes + len(b.Addr) // it has twice as many fields as other small bodies
 	default:
 		n += smallBodyBytes
 	}
