@@ -120,9 +120,6 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 		return to, nil
 	case l.transfer.to != "":
 		return to, fmt.Errorf("%w: to %s", raft.ErrTransferring, l.transfer.to)
-	case c.longSilent(c.peer(to)):
-		return to, fmt.Errorf("%w: %s has been silent for %v; this member still leads; try again when %s responds",
-			raft.ErrCatchUp, to, (c.now - c.peer(to).LastReply).Round(time.Millisecond), to)
 	}
 	c.startTransfer(to)
 	l.transfer.ids = append(l.transfer.ids, id)
@@ -151,6 +148,12 @@ func (c *Core) longSilent(p *follower) bool {
 // isDown reports whether a peer is long silent, or its process has gone since its last reply.
 func (c *Core) isDown(p *follower) bool {
 	return c.longSilent(p) || p.support.absent || (p.brokenAt != 0 && p.brokenAt >= p.LastReply)
+}
+
+// namesSilentTarget reports whether a requested transfer is futile, because its caller has named a voter that is long silent.
+func (c *Core) namesSilentTarget(t *transfer) bool {
+	p := c.peer(t.to)
+	return len(t.ids) > 0 && !t.anyone && p != nil && c.longSilent(p)
 }
 
 // lacksSuccessor reports whether a requested transfer to any voter is futile, because all voters that may lead are down,
@@ -193,7 +196,7 @@ func (c *Core) advanceTransfer() {
 	t := &c.leading.transfer
 	c.chooseTarget(t)
 	p := c.peer(t.to)
-	if c.now >= t.until || (p == nil && t.to != "") || c.lacksSuccessor(t) {
+	if c.now >= t.until || (p == nil && t.to != "") || c.lacksSuccessor(t) || c.namesSilentTarget(t) {
 		c.abortTransfer(p)
 		return
 	}
@@ -277,6 +280,9 @@ func (c *Core) abortTransfer(p *follower) {
 			raft.ErrNotElectable, c.o.ElectionTimeout)
 	case p == nil:
 		err = fmt.Errorf("%w: %s is no longer a member", raft.ErrNotElectable, t.to)
+	case c.namesSilentTarget(&t):
+		err = fmt.Errorf("%w: %s has been silent for %v; this member still leads; try again when %s responds",
+			raft.ErrCatchUp, t.to, (c.now - p.LastReply).Round(time.Millisecond), t.to)
 	case c.responsive(p) && c.awaitsReplay(&t, p):
 		err = fmt.Errorf("%w: %s still replays its log: it has applied %d of %d entries; this member "+
 			"still leads; try again when it has caught up", raft.ErrCatchUp, t.to, p.Applied, c.log.Commit())
