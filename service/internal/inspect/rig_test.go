@@ -49,7 +49,7 @@ func newShop() *shopApp {
 	a.sell = typed.Command(a.App, "sell", func(s *shop, e raft.Entry, item string) (int, error) {
 		n, _ := s.Stock.Get(item)
 		if n == 0 {
-			return 0, errors.New("no " + item)
+			return 0, errors.New("no " + item[:min(len(item), 20)])
 		}
 		if a.broken.Load() {
 			panic("a bug\x1b")
