@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270105164349-d9aa649b4bbc
+	github.com/jraft-go/jraft v0.0.0-20270105194006-dcba2743f255
 	github.com/tidwall/btree v1.8.2
 )
 
