@@ -69,6 +69,8 @@ func (l steadyLoad) run(tb testing.TB, count int, begin func(), opts ...typed.Op
 	nodes := l.start(tb, app)
 	leader := nodes[must(nodes["n1"].WaitLeader(tb.Context())).ID]
 	must(leader.Apply(tb.Context(), nil))
+	// Commands that arrive while a new group still exchanges its first messages take longer.
+	time.Sleep(10 * l.roundTrip)
 	begin()
 
 	r, latencies, due := rand.New(rand.NewPCG(1, 2)), make([]time.Duration, count), time.Now()
