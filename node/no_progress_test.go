@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -208,6 +209,7 @@ func TestInstallFromASilentSourceIsReported(t *testing.T) {
 
 		isSilent.Store(false)
 		c.converge()
+		synctest.Wait() // the install ends just after the member has applied its snapshot
 		require.Empty(t, stallWarnings(t, n))
 	})
 }
