@@ -66,7 +66,7 @@ func (i *identity) admits(w http.ResponseWriter, r *http.Request) bool {
 	if *own == "" {
 		return true
 	}
-	// The reserved header keeps the identity if a route sets the shared one.
+	// Always send the group's identity in the reserved header, because a route may overwrite the shared header.
 	w.Header().Set(groupheader.Reserved, *own)
 	if shared != "" {
 		w.Header().Set(groupheader.Shared, *own)

@@ -26,7 +26,7 @@ const hosts = 3
 
 var (
 	parts = []string{"disk", "machines", "links", "logger"}
-	// roles are indexed by the Host that stalls.
+	// roles[i] is the role that Host number i has in all groups. Choosing a role therefore chooses the Host that stalls.
 	roles = []string{"leader", "follower"}
 )
 

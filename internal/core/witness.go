@@ -116,7 +116,8 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 // advanceWitness makes a witness that is leader transfer leadership as soon as a regular voter can take over.
 //
 // It also makes a leader without a snapshot step down if its log is too short to catch up a successor. Another member
-// can then do that: a regular voter (even a [raft.NeverLeader]) with its snapshot, or the witness with its longer log.
+// can then lead, and catch up the successor: a regular voter (even a [raft.NeverLeader]) with its snapshot, or the
+// witness with its longer log.
 func (c *Core) advanceWitness() {
 	l, last := c.leading, c.log.Last().Index
 	if l == nil || !c.stateless() || l.transfer.until != 0 {

@@ -19,11 +19,12 @@ type Staleness struct {
 	// latest and isLive are the newest result of GroupCommit.
 	latest core.Fresh
 	isLive bool
-	// unapplied is in the order of the indexes, and ends at latest.Index. Its first elements may have been applied by now.
+	// unapplied lists consecutive ranges of committed entries, in log order and up to latest.Index. The state machine may have
+	// applied the first ranges since the list was last trimmed.
 	unapplied []unapplied
 }
 
-// unapplied is a range of committed entries, which begins after the previous range.
+// unapplied is a range of committed entries. The range begins after the previous range in [Staleness], and ends at last.
 type unapplied struct {
 	last raft.Index
 	// after is a time at which no entry of the range had been acknowledged, or 0 if no such time is known.

@@ -100,7 +100,7 @@ type window struct {
 	batch float64
 	// earlier is the index at which the previous measurement began.
 	earlier raft.Index
-	// blocked is the share of the previous measurement that queries may explain.
+	// blocked is the share of the previous measurement's busy time in which the state machine may have waited for a query.
 	blocked float32
 	// looksSlow is the result of the previous measurement. The time until weighedAt has counted toward the verdict.
 	looksSlow bool
@@ -156,7 +156,7 @@ type judge struct {
 	voters        []*message.Speed
 	// extraWork is set if the member has done work that the others don't, and surge if its load has just multiplied.
 	extraWork, surge bool
-	// blocked is the share of the figure that is being weighed which queries may explain.
+	// blocked is the share of the current measurement's busy time in which the state machine may have waited for a query.
 	blocked float64
 	// saturated is set if the process's own work explains its delays.
 	saturated bool
@@ -230,8 +230,8 @@ func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
 		// A query may not have taken the lock at all. So it excuses its own member, but must not make the others look slow.
 		net := without(j.blocked, *own)
 		e = compare(part, &net, &best, j.Last.Tries)
-		// A machine may always have been somewhat slower than the fastest. It has recovered if it is no longer slow, and much
-		// faster than it was.
+		// This member may always have been somewhat slower than the fastest voter, so that the comparison stays unclear. A slow
+		// part then counts as recovered if its present time is far below own.Was, its last time that counted as slow.
 		if e == unclear && own.Slow && reported(part, own) < own.Was/slowFactor {
 			e = quick
 		}

@@ -20,7 +20,7 @@ const firstReadBytes = 1 << 10
 
 // logReaders lists the readers that follow a member's log, and holds the part of the cache that they need.
 type logReaders struct {
-	// count is the length of list. It spares the event loop the lock while nobody follows the log.
+	// count is len(list). The event loop reads count without mu, and so takes no lock while the log has no readers.
 	count atomic.Int64
 
 	mu   sync.Mutex

@@ -124,7 +124,7 @@ type storedError struct {
 	// errs begins with an error that has the original's text and status. Copies of those errors in the original's tree that
 	// this process can decode follow, for [errors.As] and for their own Is methods.
 	errs []error
-	// tree has each error in the original's tree.
+	// tree describes the original error, and every error that the original wraps, directly or indirectly.
 	tree []treeError
 }
 

@@ -32,7 +32,8 @@ const (
 	SessionWindow = 1024
 	// maxResultBytes limits the total size of the stored results. Beyond it, results are dropped, but the sessions stay.
 	maxResultBytes = 16 << 20
-	// keptResultBytes is the size to which the results are then reduced, so that this is rarely needed.
+	// keptResultBytes is the total size to which forgetResults reduces the stored results once they exceed maxResultBytes. The
+	// margin keeps that pass over all sessions rare.
 	keptResultBytes = maxResultBytes / 4 * 3
 )
 

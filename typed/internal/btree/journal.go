@@ -61,7 +61,7 @@ func (j *Journal) Undo() {
 
 // Write is a call of Set or Delete that [Journal.Redo] can repeat.
 type Write struct {
-	// tree counts the calls of [Journal.Track] before that for the changed tree.
+	// tree is the position of the changed tree among the tracked trees, in the order of the calls of [Journal.Track].
 	tree int
 	key  string
 	// value is nil for a deletion.
