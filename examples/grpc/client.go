@@ -71,8 +71,6 @@ func clientCredentials(dir, authority string) (credentials.TransportCredentials,
 	return credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots}), nil
 }
 
-// readme:begin
-
 // dial returns a connection whose calls go to the member that reports itself as the leader.
 func dial(peers []raft.Peer, creds credentials.TransportCredentials) (*grpc.ClientConn, error) {
 	var state resolver.State
@@ -117,5 +115,3 @@ func retry[R any](ctx context.Context, call func(context.Context, R, ...grpc.Cal
 		}
 	}
 }
-
-// readme:end

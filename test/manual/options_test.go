@@ -60,9 +60,7 @@ func TestLeaseRead(t *testing.T) {
 		ctx, n := g.ctx, g.leader()
 		machine := n.StateMachine().(*counter)
 		g.await(func() bool { return n.Status().LeaseLeft > 0 })
-		// readme:begin
 		value, err := node.Query(ctx, n, machine.Value, node.Mode(node.Lease))
-		// readme:end
 		require.NoError(g, err)
 		require.EqualValues(g, 1, value)
 		require.Zero(g, n.Status().LeaseMisses)
