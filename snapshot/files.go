@@ -180,7 +180,7 @@ func (f *Files) scan() error {
 			if !errors.Is(err, raft.ErrCorrupt) && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
-			f.problems = append(f.problems, err)
+			f.problems = append(f.problems, damageError{err, last})
 			f.markDamaged(snap, err)
 		}
 		f.published = append(f.published, snap)
@@ -269,6 +269,15 @@ func (f *Files) checkOwner(m *manifest) error {
 
 // Problems returns an error for each snapshot that was found damaged when the store was opened.
 func (f *Files) Problems() []error { return slices.Clone(f.problems) }
+
+// damageError is an element of [Files.Problems]. It tells a member which entries the damaged snapshot has covered.
+type damageError struct {
+	error
+	last raft.LogID
+}
+
+func (e damageError) Unwrap() error          { return e.error }
+func (e damageError) SnapshotID() raft.LogID { return e.last }
 
 // markDamaged marks a snapshot as damaged, so that it is no longer used.
 func (f *Files) markDamaged(snap *published, err error) {

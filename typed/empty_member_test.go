@@ -91,6 +91,8 @@ func (s failingSnapshots) Create(meta raft.SnapshotMeta) (snapshot.Writer, error
 	return s.Store.Create(meta)
 }
 
+func (s failingSnapshots) Problems() []error { return s.Store.(*snapshot.Files).Problems() }
+
 func smallPeer(id raft.PeerID) raft.Peer { return raft.Peer{ID: id, Addr: string(id) + ":1"} }
 
 func newSmallGroup(t *testing.T) *smallGroup {
@@ -125,6 +127,11 @@ func (g *smallGroup) startEmpty(id raft.PeerID, mode node.BootstrapMode) *smallM
 }
 
 func (g *smallGroup) restart(id raft.PeerID, mode node.BootstrapMode) *smallMember {
+	require.NoError(g.t, g.tryRestart(id, mode))
+	return g.members[id]
+}
+
+func (g *smallGroup) tryRestart(id raft.PeerID, mode node.BootstrapMode) error {
 	m := g.members[id]
 	m.stop()
 	link := g.network.Transport(smallPeer(id).Addr)
@@ -139,14 +146,18 @@ func (g *smallGroup) restart(id raft.PeerID, mode node.BootstrapMode) *smallMemb
 	if g.onDisk && !o.Witness {
 		o.State = m.store
 	}
-	n := must(node.Start(o))
+	n, err := node.Start(o)
+	if err != nil {
+		m.stop = func() {}
+		return errors.Join(err, link.Close(), files.Close())
+	}
 	stop := func() {
 		// A member that has failed on purpose reports its error here too.
 		_ = errors.Join(n.Stop(context.Background()), link.Close(), files.Close())
 	}
 	m.Node, m.stop = n, stop
 	g.t.Cleanup(stop)
-	return m
+	return nil
 }
 
 func (g *smallGroup) lead(id raft.PeerID) {

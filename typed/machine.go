@@ -112,12 +112,12 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 }
 
 // CheckReplay implements bridge.Machine. It accepts a command that this package did not encode, which may be a wrapper's.
-func (m *machine) CheckReplay(cmd []byte) error {
+func (m *machine) CheckReplay(conf *raft.Configuration, cmd []byte) error {
 	c, err := wire.DecodeEnvelope(cmd)
 	if err != nil || c.Refusal != nil || wire.IsControl(c.Name) {
 		return nil
 	}
-	return m.app.catalog.CheckOwn(&c)
+	return m.app.catalog.CheckReplay(conf, &c)
 }
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].

@@ -42,7 +42,8 @@ type Machine interface {
 	// not depend on the state, and any goroutine may call it at any time.
 	CheckProgram(c *raft.Configuration) error
 	// CheckReplay returns an error if the machine would have to run cmd, but lacks that command or can't decode its argument.
-	CheckReplay(cmd []byte) error
+	// It also returns one if cmd, which was appended under the configuration c, may need a check that the program has dropped.
+	CheckReplay(c *raft.Configuration, cmd []byte) error
 	// CanFallBack reports whether the caller of cmd sends an older command if the group's version is too low for cmd.
 	CanFallBack(cmd []byte) bool
 

@@ -77,6 +77,8 @@ var typedMutants = []mutant{
 		{"if err != nil || reply[0] == wire.ReplyRefusal {", "if err != nil {"}}},
 	{"a member replays a dropped command", "internal/engine/replica/start_replay.go", [][2]string{
 		{"if end == last {", "if false {"}}},
+	{"a member replays a dropped check", "typed/internal/schema/gate.go", [][2]string{
+		{"if unique < 0 || (c.Atomic && ", "if unique < 0 || ("}}},
 	{"a state is deleted before the replay", "internal/engine/replica/start_replay.go", [][2]string{
 		{"if applied.Load() >= last {", "if true {"}}},
 }
@@ -107,6 +109,7 @@ var failing = map[string]string{
 	"a canary with a changed index runs":          "TestEditsCostAtMostTheCanary",
 	"a failed command is undone only on trial":    "TestFailedCommandsLeaveNoTrace",
 	"a member replays a dropped command":          "TestMemberWithoutItsSnapshotReplaysNoDroppedCommand",
+	"a member replays a dropped check":            "TestMemberWithoutItsSnapshotReplaysNoDroppedCheck",
 	"a state is deleted before the replay":        "TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed",
 
 	"an unsound leader delivers events":                  "TestDivergedLeaderDeliversNoEvent",

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
@@ -112,8 +114,22 @@ func (g *Gate) admitCorrected(c *wire.Envelope, version uint32) error {
 		raft.ErrVersion, g.id, c.Name, own.Since, version)
 }
 
-// CheckOwn returns an error if this program could not decode the command c.
-func (all *Catalog) CheckOwn(c *wire.Envelope) error { return all.checkCommand(all.own, c) }
+// CheckReplay returns an error if this program must not replay the command c, which was appended under the configuration
+// conf, in place of a snapshot. The manual lets a program drop two things that a snapshot covers: a command, and a check
+// that a unique index has replaced. Dropping the check is harmless only for an entry that records whether it was refused.
+func (all *Catalog) CheckReplay(conf *raft.Configuration, c *wire.Envelope) error {
+	if err := all.checkCommand(all.own, c); err != nil {
+		return fmt.Errorf("%w; a release that has this command can replay it", err)
+	}
+	unique := slices.IndexFunc(all.orderings, func(o statetype.Ordering) bool { return o.Unique })
+	// Release 8 had atomic commands, but did not record their errors.
+	if unique < 0 || (c.Atomic && all.allAtLeast(conf, levelRestores+1)) {
+		return nil
+	}
+	return fmt.Errorf("this call of %q does not record whether it was refused, and the unique %s may have replaced the "+
+		"check that refused it; start once with a program that has all such checks and no typed.Unique, and take a snapshot",
+		c.Name, all.orderings[unique].Name)
+}
 
 // checkCommand returns an error if a member whose program has the schema s could not decode the command c, or would
 // misread it.

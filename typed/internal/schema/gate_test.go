@@ -70,6 +70,20 @@ func TestStoredSchemasDecideHowEntriesReplay(t *testing.T) {
 	}
 }
 
+func TestUniqueIndexReplaysOnlyEntriesThatRecordTheirRefusal(t *testing.T) {
+	own := catalogFor[wide](t, true)
+	own.orderings = []statetype.Ordering{{Name: "index a", Unique: true}}
+	for file, records := range map[string]bool{"schema-release-8": false, "schema-level-3": true} {
+		stored, err := os.ReadFile("../../testdata/v1/" + file)
+		require.NoError(t, err)
+		conf := &raft.Configuration{Schemas: []raft.Schema{{Data: string(stored), Members: []raft.PeerID{"a"}}}}
+		for _, atomic := range []bool{false, true} {
+			err := own.CheckReplay(conf, &wire.Envelope{Name: []byte("set"), Arg: []byte("\x81\xa1A\x01"), Atomic: atomic})
+			require.Equal(t, atomic && records, err == nil, "%s, atomic: %v, error: %v", file, atomic, err)
+		}
+	}
+}
+
 func TestCanaryThatDropsAFieldMarksItsState(t *testing.T) {
 	old, own := catalogFor[wide](t, false), catalogFor[narrow](t, false)
 
