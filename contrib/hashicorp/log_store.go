@@ -406,5 +406,8 @@ func (s *logStore) delete(lo, hi jraft.Index) error {
 	return nil
 }
 
+// CanRewind implements [logmanager.RewindingStore]. A LogStore can't move the beginning of its log back.
+func (*logStore) CanRewind() bool { return false }
+
 // Close leaves the stores open: they belong to the program.
 func (*logStore) Close() error { return nil }

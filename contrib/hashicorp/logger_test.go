@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,5 +27,24 @@ func TestMemberWorksWhileItsLogOutputIsBlocked(t *testing.T) {
 		require.NoError(g, a.ReloadConfig(reloaded))
 		g.write(g.leader(), "x")
 		g.stop()
+	})
+}
+
+// The program has no node.Options.
+func TestLogAdvisesNoOptionsOfTheNode(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		var log strings.Builder
+		g.prepare = func(m *testMember) {
+			if len(g.members) == 0 {
+				m.config.LogOutput, m.config.LogLevel = &log, "info"
+			}
+		}
+		a := g.add()
+		settle()
+		g.must(a.BootstrapCluster(only(a)))
+		g.restart(a)
+		g.write(g.leader(), "x")
+		g.stop()
+		require.NotRegexp(g, `Options\.|CanRewind|BootstrapIfEmpty`, log.String())
 	})
 }
