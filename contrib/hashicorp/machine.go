@@ -32,6 +32,8 @@ type machine struct {
 	outside   func() bool   // reports whether this server is missing from the newest configuration
 	halt      chan struct{} // closed when the node begins to shut down
 
+	heartbeatTimeout func() time.Duration
+
 	// changed is true once anything has been applied to the FSM, or restored into it, since startup.
 	changed atomic.Bool
 	parked  atomic.Bool // applying is paused until this removed server is added again

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -31,24 +32,53 @@ const restorePause = time.Second
 type wrappedContent struct {
 	io.ReadCloser
 	store *snapshotStore
+	// isUnwrapped is set once the FSM has taken the inner reader, whose reads this package can't see.
+	isUnwrapped atomic.Bool
 }
 
 // Read reports its progress to the node, which does not see reads from the program's SnapshotStore. A leader that is slower
 // than its followers to restore a backup would otherwise count as stuck, and be replaced.
-func (w wrappedContent) Read(p []byte) (int, error) {
+func (w *wrappedContent) Read(p []byte) (int, error) {
 	n, err := w.ReadCloser.Read(p)
 	w.store.state.reads.Add(1)
-	if report := w.store.reportRead.Load(); report != nil {
-		_ = (*report)(n) // an error only means that the node no longer needs that backup
-	}
+	w.report(n)
 	return n, err
 }
 
-func (w wrappedContent) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
+func (w *wrappedContent) report(bytes int) {
+	if report := w.store.reportRead.Load(); report != nil {
+		_ = (*report)(bytes) // an error only means that the node no longer needs that backup
+	}
+}
+
+func (w *wrappedContent) WrappedReadCloser() io.ReadCloser {
+	w.isUnwrapped.Store(true)
+	return w.ReadCloser
+}
+
+// assumeProgress reports progress to the node in each interval after the FSM has unwrapped the reader, until ended is closed.
+// Such an FSM may be slow or stuck, and hashicorp/raft keeps its leader in both cases.
+//
+// The calls that wait for the FSM still give up, because their caller may be what blocks the FSM.
+func (w *wrappedContent) assumeProgress(interval time.Duration, ended <-chan struct{}) {
+	for {
+		select {
+		case <-time.After(interval):
+			if w.isUnwrapped.Load() {
+				w.report(1)
+			}
+		case <-ended:
+			return
+		}
+	}
+}
 
 func (m *machine) restoreContent(content io.ReadCloser) error {
 	begun := time.Now()
-	err := m.fsm.Restore(wrappedContent{content, m.snapshots})
+	wrapped, ended := &wrappedContent{ReadCloser: content, store: m.snapshots}, make(chan struct{})
+	defer close(ended)
+	go wrapped.assumeProgress(m.heartbeatTimeout(), ended)
+	err := m.fsm.Restore(wrapped)
 	if err == nil {
 		metrics.since(begun, "fsm", "restore")
 		metrics.gauge(milliseconds(time.Since(begun)), "fsm", "lastRestoreDuration")

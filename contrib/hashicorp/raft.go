@@ -128,7 +128,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	r.logs = &logStore{logs: logs, stable: stable, maxCommandBytes: o.MaxCommandBytes,
 		snapshot: r.snapshots.current, appended: r.noteAppended, log: r.log}
 	r.machine = &machine{fsm: fsm, maxBatch: conf.MaxAppendEntries, logs: r.logs,
-		snapshots: r.snapshots, log: r.log, outside: r.outside, halt: make(chan struct{})}
+		snapshots: r.snapshots, log: r.log, outside: r.outside, halt: make(chan struct{}), heartbeatTimeout: r.heartbeatTimeout}
 	r.snapshots.state, r.snapshots.lastRestore = r.machine, &r.logs.lastRestore
 	if err := r.trackCommits(); err != nil {
 		return nil, err

@@ -367,7 +367,6 @@ func TestLeaderThatReadsABackupSlowlyKeepsLeading(t *testing.T) {
 }
 
 func TestLeaderThatReadsAnUnwrappedBackupSlowlyKeepsLeading(t *testing.T) {
-	t.Skip("known fault: the member sees no reads from the store's own reader, so it takes the state machine for stuck")
 	state := &list{}
 	restoreOnASlowLeader(t, unwrappingRestorer{slowReadingRestorer{state}}, state)
 }
