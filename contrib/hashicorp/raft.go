@@ -155,6 +155,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	r.workers.Go(r.answerJoinChecks)
 	r.workers.Go(r.runMetrics)
 	r.workers.Go(r.watchPauses)
+	r.workers.Go(r.warnIfEmpty)
 	if r.hasProvider() {
 		r.workers.Go(r.trackMovedLeader)
 	}
@@ -257,6 +258,22 @@ func (r *Raft) startNode(repaired bool) error {
 		}
 	})
 	return nil
+}
+
+// warnIfEmpty logs a warning if the member has no configuration after one election timeout, as hashicorp/raft does. The
+// errors of such a member are only ErrNotLeader.
+func (r *Raft) warnIfEmpty() {
+	select {
+	case <-time.After(r.heartbeatTimeout()):
+	case <-r.life.Done():
+		return
+	}
+	r.mu.Lock() // BootstrapCluster may be replacing the node
+	defer r.mu.Unlock()
+	if r.Node().Status().Configuration.Index == 0 {
+		r.log.Warn("raft: no known peers: the stores are empty, so this member waits until a leader reaches it. " +
+			"Only if the group is new, call BootstrapCluster")
+	}
 }
 
 func (r *Raft) crashOn(fault error) {
