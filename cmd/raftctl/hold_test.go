@@ -107,6 +107,10 @@ func TestCopiesInAClusterAreHeldReleasedAndDeleted(t *testing.T) {
 		require.Contains(t, ctl(t, 0, "release", "-g", "b", "--yes"), "nothing to do")
 		require.Contains(t, ctl(t, 0, "release"), "Nothing was changed")
 		o.requireSent(t, map[string]int{"a": 1, "b": 1})
+		// The archive has held groups beside one that is not held.
+		ctl(t, 0, "create-group", "e")
+		ctl(t, 0, "backup", file+"-mixed")
+		require.Contains(t, ctl(t, 0, "restore", file+"-mixed", "--except", "b", "--hold=false", "--yes"), "held until raftctl release")
 		ctl(t, 0, "release", "--yes")
 		o.requireSent(t, map[string]int{"a": 2, "b": 1, "c": 1})
 		require.NotContains(t, ctl(t, 0, "members", "--check"), "held")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +26,7 @@ type Hold struct {
 	// On is true if the group must fire no timers and deliver no events until "raftctl release".
 	On bool
 	// isInBackup is true if a backup was taken from a held group. It loads as held, even with --hold=false.
-	isInBackup bool
+	isInBackup atomic.Bool
 	command    *cobra.Command
 }
 
@@ -37,14 +38,19 @@ func HoldFlag(c *cobra.Command, h *Hold) {
 }
 
 // IsGiven reports whether the command line has --hold or --hold=false.
-func (h Hold) IsGiven() bool { return h.command.Flags().Changed("hold") }
+func (h *Hold) IsGiven() bool { return h.command.Flags().Changed("hold") }
 
-// Observe tells [Hold.Note] of a backup that is to be loaded. Call it before reading the backup.
-func (h *Hold) Observe(b *backupfile.Backup) { h.isInBackup = h.isInBackup || b.IsHeld() }
+// Observe tells [Hold.Note] of a backup that is to be loaded. Call it before reading the backup. The backups of an archive may
+// be observed concurrently.
+func (h *Hold) Observe(b *backupfile.Backup) {
+	if b.IsHeld() {
+		h.isInBackup.Store(true)
+	}
+}
 
 // Note returns a reminder to run "raftctl release" if an import or restore has left a group held, and otherwise "".
-func (h Hold) Note() string {
-	if !h.On && !h.isInBackup {
+func (h *Hold) Note() string {
+	if !h.On && !h.isInBackup.Load() {
 		return ""
 	}
 	return ". Alarms, deliveries and background work are held until raftctl release"
