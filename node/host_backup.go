@@ -16,8 +16,11 @@ import (
 // after the other, so the archive is not consistent across groups.
 //
 // Members that were removed from their group are left out, and so are deleted groups. If all members were removed,
-// the error wraps [raft.ErrRemoved]. If any other stored group does not run, or is deleted during the call, the error wraps [raft.ErrStopped]. If the state of a member has diverged, the
-// error wraps [raft.ErrDiverged]. After an error, what was written to w is useless.
+// the error wraps [raft.ErrRemoved]. A Host that stores no group, as after a drain, writes an empty archive; raftctl backup
+// saves the groups of all Hosts.
+//
+// If any other stored group does not run, or is deleted during the call, the error wraps [raft.ErrStopped]. If the state of
+// a member has diverged, the error wraps [raft.ErrDiverged]. After an error, what was written to w is useless.
 func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return hostError("backup", raft.NotAppended, errNilWriter)

@@ -248,7 +248,6 @@ func runHost(m *machine, link transport.Transport, why occasion, givesPeers bool
 
 func (p hostProgram) stop(ctx context.Context) error { return p.host.Stop(ctx) }
 
-// backup takes an archive that does not list the group for a refusal, because an archive only claims to have the groups of its Host.
 func (p hostProgram) backup(ctx context.Context) ([]byte, error) {
 	var out bytes.Buffer
 	if err := p.host.Backup(ctx, &out); err != nil {
