@@ -76,6 +76,7 @@ func TestChartKeepsPodsOnDifferentNodes(t *testing.T) {
 	slow.Test(t)
 	require.Regexp(t, `"podAntiAffinity":{"requiredDuringScheduling.*"topologyKey":"kubernetes.io/hostname"`,
 		render(t, "deploy/chart", "")["StatefulSet"])
+	require.Contains(t, render(t, "deploy/chart", "onePodPerNode: null")["StatefulSet"], "podAntiAffinity", "Helm deletes such a value")
 	require.NotContains(t, render(t, "deploy/chart", "onePodPerNode: false")["StatefulSet"], "podAntiAffinity")
 }
 
