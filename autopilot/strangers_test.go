@@ -2,12 +2,14 @@ package autopilot_test
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -106,10 +108,7 @@ func TestMemberImportedFromBackupDoesNotJoinLiveGroup(t *testing.T) {
 func TestEmptySeedDoesNotJoinGroupThatTriesABackup(t *testing.T) {
 	slow.Test(t)
 	t.Run("with its own seed", func(t *testing.T) { tryBackupBesideEmptySeed(t, "x7:1") })
-	t.Run("with the real seeds", func(t *testing.T) {
-		t.Skip("known fault: such a group looks like the real one in TestEmptiedSeedsJoinGroupOfOne")
-		tryBackupBesideEmptySeed(t, "m0:1", "m1:1", "m2:1")
-	})
+	t.Run("with the real seeds", func(t *testing.T) { tryBackupBesideEmptySeed(t, "m0:1", "m1:1", "m2:1") })
 }
 
 // tryBackupBesideEmptySeed gives the seeds to the group that tries the backup.
@@ -131,6 +130,8 @@ func tryBackupBesideEmptySeed(t *testing.T, seeds ...string) {
 		trial.start("7")
 		trial.write('7')
 		time.Sleep(5 * time.Second)
+		trial.stop("7") // after a restart, the log alone no longer shows the import
+		trial.start("7")
 
 		live.stop("12")
 		live.wipe("0")
@@ -144,8 +145,8 @@ func tryBackupBesideEmptySeed(t *testing.T, seeds ...string) {
 	})
 }
 
-// A group of one looks like one that tries a backup if a seed still has an old group's data. But it is the real group, so the
-// seeds must join it once they are empty, as their error advises, and must not bootstrap another.
+// A real group that was imported beside the seeds looks like one that tries a backup. The emptied seeds must not bootstrap
+// another group, and must join this one once the operator has followed their advice.
 func TestEmptiedSeedsJoinGroupOfOne(t *testing.T) {
 	slow.Test(t)
 	for name, c := range map[string]struct {
@@ -155,7 +156,7 @@ func TestEmptiedSeedsJoinGroupOfOne(t *testing.T) {
 	}{
 		"one seed was stale":            {'7', "0", node.BootstrapNever},
 		"the old group was running":     {'7', "012", node.BootstrapNever},
-		"the seeds may bootstrap":       {'7', "0", node.BootstrapDefault},
+		"the seeds may bootstrap":       {'7', "0", node.BootstrapIfEmpty},
 		"the imported member is a seed": {'2', "0", node.BootstrapDefault},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -178,9 +179,52 @@ func TestEmptiedSeedsJoinGroupOfOne(t *testing.T) {
 				time.Sleep(5 * time.Second)
 
 				s.wipe(c.stale)
+				if !slices.Contains(s.Seeds, s.addr(c.id)) {
+					// The machines 3, 4 and 5 are no seeds, so they don't hear of the group, and propose to bootstrap one.
+					require.ErrorContains(s, s.try("012345"), "the group at m7:1 has never had a seed as a member")
+					require.Equal(s, [6]*autopilot.Pilot{}, [6]*autopilot.Pilot(s.pilots[:6]))
+					s.Seeds = append(s.Seeds, "m7:1")
+				}
 				s.start(strings.Trim("012", string(c.id)))
 				require.Eventually(s, func() bool { return strings.HasPrefix(s.members(c.id), "012") }, time.Minute, time.Second)
 			})
 		})
 	}
+}
+
+// Once a seed has been a member of an imported group, that group is the real one, even after it has removed that seed.
+func TestImportedGroupFindsItsOnlySeedAgain(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(s *site) {
+		s.Seeds, s.Expect = s.Seeds[:1], 1
+		s.start("0")
+		s.write('0')
+		var backup bytes.Buffer
+		_, err := s.pilots[0].Node().Backup(s.Context(), &backup)
+		require.NoError(s, err)
+		s.wipe("0")
+		for _, id := range "123" {
+			o := s.member(id)
+			o.Peers = []raft.Peer{{ID: "1", Addr: "m1:1"}, {ID: "2", Addr: "m2:1"}, {ID: "3", Addr: "m3:1"}}
+			_, err = node.Import(o, bytes.NewReader(backup.Bytes()))
+			require.NoError(s, err)
+		}
+		s.start("123")
+		s.await("123", "")
+		require.ErrorContains(s, s.try("0"), "add that address to this machine's seeds")
+		s.Seeds = []string{"m0:1", "m1:1"}
+		s.start("0")
+		s.await("012", "3")
+
+		s.Seeds = s.Seeds[:1]
+		s.wipe("0")
+		s.await("123", "")
+		for _, leader := range []raft.PeerID{"1", "2", "3"} {
+			_, err = s.await("123", "").Node().TransferLeadership(s.Context(), leader)
+			require.NoError(s, err)
+			s.start("0") // which could bootstrap a group alone
+			s.await("012", "3")
+			s.wipe("0")
+		}
+	})
 }

@@ -78,8 +78,8 @@ var carelessDefects = []carelessDefect{
 	{mutant{"careless: a held copy acts", "typed/internal/store/store.go", [][2]string{
 		{"Held() bool { return s.data.held.Load() }", "Held() bool { return false }"}}},
 		[]string{"service"}, "copy-of-backup", "acted"},
-	{mutant{"careless: a held copy contacts the real seeds", "internal/operate/discovery/agent.go", [][2]string{
-		{"a.member != nil && a.member.Held && !slices", "false && !slices"}}},
+	{mutant{"careless: an empty seed joins a copy that has the real seeds", "internal/operate/discovery/agent.go", [][2]string{
+		{"if c.Seedless {", "if false {"}}},
 		[]string{"service"}, "copy-of-backup", "wrong"},
 }
 

@@ -73,8 +73,6 @@ type Member struct {
 	// NeedsLeader is true if this process can't work without reaching the leader. It then requests a leadership
 	// transfer when the leader is unreachable; see handover.go.
 	NeedsLeader bool
-	// Held is true while the group's side effects are paused, as in a copy that was imported with --hold.
-	Held bool
 }
 
 // Agent runs the discovery protocol for one machine. It is not safe for concurrent use.
@@ -105,6 +103,11 @@ type Agent struct {
 	// which the first one did.
 	unmoved     []raft.Peer
 	unmovedFrom int
+
+	// seedlessAddr is the address of the last member of a seedless group that has called this seed, and seedlessRound is the
+	// discovery round of that call. See seedless.go.
+	seedlessAddr  string
+	seedlessRound int
 
 	leaving bool
 	// omitted is the highest log index at which a leader has reported that this machine is not a member.
@@ -172,9 +175,6 @@ func (a *Agent) Waiting() string {
 			"machine, or start it with another id and an empty directory"
 	case a.member.Configuration.Index == 0:
 		return "this machine asks to join, and waits for a leader to add it"
-	case a.member.Leader.ID == "" && a.member.Held && len(a.seeds) == 0:
-		return "this member is held and is no seed, so it may be a copy, and asks only its stored peers for the leader. " +
-			"If it belongs to the real group, add its address to its seeds"
 	case a.member.Leader.ID == "":
 		return "this machine asks the seeds for the leader"
 	}
@@ -219,6 +219,7 @@ func (a *Agent) learn(told *Record) error {
 	case told.Exists && !r.Exists:
 		return a.save(Record{
 			ID: r.ID, Dir: r.Dir, Exists: true, Origin: cmp.Or(r.Origin, told.Origin), Joined: r.Joined,
+			Seedless: a.member != nil && !r.settled(),
 		})
 	case len(told.Chosen) > 0 && !r.settled():
 		first := message.WithOrigin(raft.Configuration{Voters: peersOf(told.Chosen)})
@@ -277,10 +278,6 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > callerExpiryRounds })
 	maps.DeleteFunc(a.leaveRequests, func(_ raft.PeerID, round int) bool { return a.round-round > callerExpiryRounds })
 	a.seeds = seeds
-	if a.member != nil && a.member.Held && !slices.Contains(seeds, a.o.Self.Addr) {
-		// This may be a copy that has inherited the seeds of the real group. An empty seed would join it.
-		a.seeds = nil
-	}
 	to := a.recipients()
 	a.extraAddrs = nil
 	c := a.card()
@@ -349,6 +346,7 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 		}
 	}
 	a.noteMissed(replies)
+	err = errors.Join(err, a.noteSeed(replies))
 	if err != nil || a.record.settled() {
 		a.attempt = attempt{wait: bootstrapWaitRounds}
 		return false, err
@@ -399,7 +397,11 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 			own.Addr, c.ID)
 	}
 	if c.settled() && a.isSeedOf(&c) {
-		a.callNextRound(c.Addr)
+		if c.Seedless {
+			a.seedlessAddr, a.seedlessRound = c.Addr, a.round
+		} else {
+			a.callNextRound(c.Addr)
+		}
 		a.attempt = attempt{wait: bootstrapWaitRounds}
 	}
 	a.noteUnmoved(raft.Peer{ID: c.ID, Addr: c.Addr})

@@ -339,24 +339,6 @@ func TestDepartureIsStoredWhereverRoomAppears(t *testing.T) {
 	require.True(t, mayRejoin(successor), "the follower has stored the record")
 }
 
-func TestHeldMemberContactsSeedsOnlyIfItIsOne(t *testing.T) {
-	voters := raft.Configuration{Index: 5, Voters: []raft.Peer{{ID: "a", Addr: "a:1"}, {ID: "b", Addr: "b:1"}}}
-	contacts := func(m Member, seeds ...string) (*Agent, []string) {
-		a := agent(t, Record{ID: "a", Dir: 1}, nil)
-		require.NoError(t, a.Observe(m))
-		_, to := a.Begin(seeds)
-		return a, to
-	}
-	_, to := contacts(Member{Configuration: voters}, "s:1")
-	require.Contains(t, to, "s:1")
-	_, to = contacts(Member{Configuration: voters, Held: true}, "s:1", "a:1")
-	require.Contains(t, to, "s:1")
-
-	a, to := contacts(Member{Configuration: voters, Held: true}, "s:1")
-	require.Equal(t, []string{"a:1", "b:1"}, to)
-	require.Contains(t, a.Waiting(), "add its address to its seeds")
-}
-
 // The former members of a recovered group may return, and refuse the survivor, which they have removed.
 func TestRefusalIsForgottenWhileTheMemberIsInItsGroup(t *testing.T) {
 	voters := []raft.Peer{{ID: "a", Addr: "a:1"}, {ID: "b", Addr: "b:1"}}
@@ -375,4 +357,55 @@ func TestRefusalIsForgottenWhileTheMemberIsInItsGroup(t *testing.T) {
 
 		require.NotContains(t, a.Waiting(), "was removed")
 	}
+}
+
+func TestGroupIsSeedlessUntilASeedBelongsToIt(t *testing.T) {
+	own := Record{ID: "b", Exists: true, Origin: 7, Seedless: true}
+	for name, c := range map[string]struct {
+		seed       string
+		replies    map[string]Card
+		isSeedless bool
+	}{
+		"no seed answers":            {"s:1", nil, true},
+		"the seed is empty":          {"s:1", map[string]Card{"s:1": {Record: Record{ID: "s"}}}, true},
+		"the seed has another group": {"s:1", map[string]Card{"s:1": {Record: Record{ID: "s", Exists: true, Origin: 8}}}, true},
+		"a member knows no seed":     {"s:1", map[string]Card{"b:1": {Record: own}}, true},
+		"a member knows a seed":      {"s:1", map[string]Card{"b:1": {Record: Record{ID: "b", Exists: true, Origin: 7}}}, false},
+		"a member is a seed":         {"b:1", nil, false},
+		"the seed is an alias":       {"s:1", map[string]Card{"s:1": {Record: own}}, false},
+	} {
+		a := agent(t, Record{ID: "a", Dir: 1}, nil)
+		voters := []raft.Peer{{ID: "a", Addr: "a:1"}, {ID: "b", Addr: "b:1"}}
+		require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Index: 5, Origin: 7, Voters: voters}}))
+		a.Begin([]string{c.seed})
+		_, err := a.End(c.replies)
+		require.NoError(t, err)
+		card, _ := a.Begin(nil)
+		require.Equal(t, c.isSeedless, card.Seedless, name)
+	}
+}
+
+func TestSeedBootstrapsOnlyOnceASeedlessGroupIsSilent(t *testing.T) {
+	a := agent(t, Record{ID: "a", Dir: 1}, nil)
+	round := func() (settled bool) {
+		card, to := a.Begin([]string{"a:1"})
+		require.Equal(t, []string{"a:1"}, to, "the seed must not call that group back")
+		reply, err := a.Answer(card, false)
+		require.NoError(t, err)
+		_, err = a.End(map[string]Card{"a:1": reply})
+		require.NoError(t, err)
+		_, settled = a.Settled()
+		return settled
+	}
+	round()
+	_, err := a.Answer(Card{Record: Record{ID: "x", Exists: true, Seedless: true}, Addr: "x:1", To: "a:1"}, false)
+	require.NoError(t, err)
+	for range callerExpiryRounds {
+		require.False(t, round())
+		require.Contains(t, a.Waiting(), "the group at x:1")
+	}
+	for range 2 * bootstrapWaitRounds {
+		round()
+	}
+	require.True(t, round())
 }

@@ -66,6 +66,10 @@ type Record struct {
 
 	Copy bool `json:"copy,omitempty"` // this data directory is a copy of another member's; see moves.go
 
+	// Seedless is true if the member's log predates the autopilot, as after an import, and no seed is known to have been a
+	// member of its group. See seedless.go.
+	Seedless bool `json:"seedless,omitempty"`
+
 	// Joined shows that this machine was once a member, which lets a leader tell a removed machine from a new one. See
 	// removal.go.
 	Joined raft.Index `json:"joined,omitempty"` // the index of a committed configuration that lists this machine

@@ -41,7 +41,7 @@ func (a *Agent) agrees(c *Card) bool {
 // vote handles request c as a Paxos acceptor, and persists its promise or accepted value.
 func (a *Agent) vote(c *Card) error {
 	r := a.record
-	if r.settled() || !a.agrees(c) || c.Ballot.N == 0 || c.Ballot.compare(r.Promised) < 0 {
+	if r.settled() || a.hearsSeedlessGroup() || !a.agrees(c) || c.Ballot.N == 0 || c.Ballot.compare(r.Promised) < 0 {
 		return nil
 	}
 	r.Promised = c.Ballot
@@ -60,6 +60,10 @@ func (a *Agent) quorum() int {
 
 // advance implements the Paxos proposer. It reports whether the attempt has entered its next phase.
 func (a *Agent) advance(replies map[string]Card) (bool, error) {
+	if a.hearsSeedlessGroup() {
+		a.waiting = a.explainSeedlessGroup()
+		return false, nil
+	}
 	if a.awaitsOrder() && a.o.Expect > 0 {
 		a.attempt = attempt{wait: bootstrapWaitRounds}
 		a.waiting = WaitsForOrder

@@ -25,25 +25,25 @@ func (f *fleet) reuseAddress() {
 		o.Terms++
 	}
 	victim := f.machines[f.draw.Pick(len(f.machines))]
-	f.meet(o, discovery.Member{Commit: 9, Leader: strangerPeer}, []string{victim.Addr})
+	f.meet(o, discovery.Record{ID: strangerPeer.ID, Dir: 1, Exists: true}, discovery.Member{Commit: 9, Leader: strangerPeer}, []string{victim.Addr})
 }
 
 // tryBackup simulates an operator who restores a backup on a test machine, but keeps the production group's peer
 // discovery settings. The freshly started test machine must not join the production group.
 func (f *fleet) tryBackup(*raft.Configuration) {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
-	f.meet(o, discovery.Member{}, f.resolve(f.present()[0]))
+	f.meet(o, discovery.Record{}, discovery.Member{}, f.resolve(f.present()[0]))
 	f.pass(4 * election)
 	f.stranger = nil
 }
 
-func (f *fleet) meet(o discovery.Options, m discovery.Member, seeds []string) {
+func (f *fleet) meet(o discovery.Options, r discovery.Record, m discovery.Member, seeds []string) {
 	o.Self, o.Save = strangerPeer, func(discovery.Record) error { return nil }
 	m.Configuration = raft.Configuration{
 		Index: 9, Voters: []raft.Peer{strangerPeer}, Origin: strangerOrigin, Life: 2,
 		Incarnations: []raft.Incarnation{{ID: strangerPeer.ID, Number: 2}},
 	}
-	f.stranger, _ = discovery.New(o, discovery.Record{})
+	f.stranger, _ = discovery.New(o, r)
 	_ = f.stranger.Observe(m)
 	f.runStranger(f.stranger, seeds)
 }
