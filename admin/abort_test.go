@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -63,6 +64,9 @@ func TestAFailedBackupNeverEndsLikeAWholeOne(t *testing.T) {
 		if r.Header.Get("Fail") == "true" {
 			// The outer writer is that of handwritten middleware, which has no method Unwrap.
 			w = struct{ http.ResponseWriter }{&failingWriter{ResponseWriter: w}}
+			if r.URL.Query().Has("hide") {
+				w, r.URL.RawQuery = privateWriter{w}, ""
+			}
 		}
 		routes.ServeHTTP(w, r)
 	})
@@ -108,7 +112,19 @@ func TestAFailedBackupNeverEndsLikeAWholeOne(t *testing.T) {
 			_, err = io.Copy(io.Discard, response.Body)
 			return err
 		}
+		if !strings.HasPrefix(name, "HTTP/1.0") {
+			assert.Error(t, download("/backup?hide", true, true), "%s, behind middleware that hides the connection", name)
+		}
 		for _, target := range []string{"/backup", "/backup?group=a"} {
+			if target == "/backup" && strings.HasPrefix(name, "HTTP/1.0") {
+				response, err := c.send(httptest.NewRequest("POST", target, nil))
+				require.NoError(t, err)
+				text, err := io.ReadAll(response.Body)
+				require.NoError(t, errors.Join(err, response.Body.Close()))
+				assert.Equal(t, http.StatusHTTPVersionNotSupported, response.StatusCode, "the archive has no length")
+				assert.Regexp(t, `(?s)"changed": ?"no".*proxy_http_version 1.1`, string(text))
+				continue
+			}
 			for _, recovers := range []bool{false, true} {
 				assert.NoError(t, download(target, recovers, false), "%s %s, recovers: %v", name, target, recovers)
 				assert.Error(t, download(target, recovers, true), "%s %s, recovers: %v", name, target, recovers)

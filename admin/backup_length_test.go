@@ -122,7 +122,7 @@ func TestBackupBehindAWrapperFailsOverHTTP10(t *testing.T) {
 }
 
 func TestBackupOfUnknownSizeFailsOverHTTP10(t *testing.T) {
-	t.Skip("known fault: over HTTP/1.0, only a length shows that the process has died before the end of a response")
+	t.Skip("known fault: the size of a custom store's backup is unknown, and a refusal would also hit raftctl of release 15")
 	withSoleMember(t, signing, func(t *testing.T, routes http.Handler) {
 		client, server := net.Pipe()
 		_, err := io.ReadAll(requestBackup(t, client, dyingConnection{server}, "HTTP/1.0", routes).Body)
@@ -145,6 +145,7 @@ func TestBackupThatBreaksOffFailsBehindMiddleware(t *testing.T) {
 		wrap  func(http.ResponseWriter) http.ResponseWriter
 	}{
 		"embedded": {unwrapped, embedding}, "private": {unwrapped, hiding}, "embedded, without a length": {signing, embedding},
+		"private, without a length": {signing, hiding},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSoleMember(t, c.store, func(t *testing.T, routes http.Handler) {

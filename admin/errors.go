@@ -54,6 +54,8 @@ var advice = []struct {
 		"run a release that can read this backup on all members, or use a backup of the present release: a newer backup " +
 			"if your program has dropped a field since, and an older backup if it was rolled back"},
 	{raft.ErrVersion, http.StatusBadRequest, "upgrade the members that lag, then repeat the request"},
+	{errEndInvisible, http.StatusHTTPVersionNotSupported,
+		"use raftctl backup, or HTTP/1.1 all the way; behind nginx, set proxy_http_version 1.1"},
 	{errors.ErrUnsupported, http.StatusNotImplemented, "run a program that supports it"},
 	{raft.ErrNotAllowed, http.StatusForbidden, "send the request to a voter"},
 

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+
+	"github.com/jraft-go/jraft/internal/bridge"
 )
 
 // serveOrReset calls h. If the connection of an HTTP/1.0 request is closed before h returns, even by a crash of the process,
@@ -20,6 +22,6 @@ func serveOrReset(h http.Handler, w http.ResponseWriter, r *http.Request) {
 	}
 	// Ignore the errors, which mean that the connection is closed.
 	_ = tcp.SetLinger(0)
-	h.ServeHTTP(w, r)
+	h.ServeHTTP(w, r.WithContext(bridge.WithReset(r.Context())))
 	_ = tcp.SetLinger(-1)
 }

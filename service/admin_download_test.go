@@ -8,9 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/bridge"
 )
 
 // Closing the server stands in for a crash, after which the kernel closes the connection in the same way.
@@ -20,6 +22,7 @@ func TestADownloadOverHTTP10FailsIfTheProcessEnds(t *testing.T) {
 		s, url := listen(t, Config{Password: "a password of some length"})
 		s.HandleAdmin(func(...admin.Option) http.Handler {
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				assert.True(t, bridge.Resets(r.Context()), "package admin would refuse the archive of a Host")
 				_, _ = io.WriteString(w, backup)
 				if ends {
 					<-r.Context().Done()
