@@ -131,8 +131,18 @@ type storedError struct {
 // treeError is a decoded word of the suffix that begins with treeMark.
 type treeError struct {
 	id uint64
-	// copied is nil unless the error is stored, and this process can decode it.
-	copied error
+	// own is the error's encoding by gob. It is empty if gob does not reproduce the error.
+	own []byte
+}
+
+// decode returns a copy of the error, or nil if it is not stored, or this process can't decode it.
+func (t treeError) decode() (copied error) {
+	if len(t.own) > 0 {
+		if value, err := decodeValue(t.own[0], t.own[1:]); err == nil {
+			copied, _ = value.(error)
+		}
+	}
+	return copied
 }
 
 func (e *storedError) Error() string   { return e.errs[0].Error() }
@@ -143,7 +153,13 @@ func (e *storedError) Is(target error) bool {
 	defer func() { _ = recover() }() // target may be a nil pointer
 	id := errorID(target)
 	return slices.ContainsFunc(e.tree, func(t treeError) bool {
-		return t.id == id && (t.copied == nil || fingerprintOf(t.copied) == fingerprintOf(target))
+		if t.id != id {
+			return false
+		}
+		// No command may have returned the type since this process started.
+		learnType(target)
+		copied := t.decode()
+		return copied == nil || fingerprintOf(copied) == fingerprintOf(target)
 	})
 }
 
@@ -151,9 +167,15 @@ func (e *storedError) Is(target error) bool {
 func decodeError(stored string) error {
 	stored, status := cutStatus(stored)
 	text, tree := cutTree(stored)
+	var copies []error
+	for _, t := range tree {
+		if copied := t.decode(); copied != nil {
+			copies = append(copies, copied)
+		}
+	}
 	// A copy that is no pointer also satisfies == and a type assertion. The copy of a pointer would not even satisfy errors.Is.
-	if len(tree) == 1 && tree[0].copied != nil && reflect.TypeOf(tree[0].copied).Kind() != reflect.Pointer {
-		return tree[0].copied
+	if len(tree) == 1 && len(copies) == 1 && reflect.TypeOf(copies[0]).Kind() != reflect.Pointer {
+		return copies[0]
 	}
 	plain := errors.New(text)
 	if status != 0 {
@@ -162,13 +184,7 @@ func decodeError(stored string) error {
 	if tree == nil {
 		tree = []treeError{{id: errorID(plain)}}
 	}
-	errs := []error{plain}
-	for _, t := range tree {
-		if t.copied != nil {
-			errs = append(errs, t.copied)
-		}
-	}
-	return &storedError{errs, tree}
+	return &storedError{append([]error{plain}, copies...), tree}
 }
 
 // cutStatus removes the suffix that begins with statusMark, if there is a valid one.
@@ -193,13 +209,7 @@ func cutTree(stored string) (text string, tree []treeError) {
 		if err != nil || len(b) < errorIDBytes {
 			return stored, nil
 		}
-		t := treeError{id: binary.LittleEndian.Uint64(b)}
-		if own := b[errorIDBytes:]; len(own) > 0 {
-			if value, err := decodeValue(own[0], own[1:]); err == nil {
-				t.copied, _ = value.(error)
-			}
-		}
-		tree = append(tree, t)
+		tree = append(tree, treeError{binary.LittleEndian.Uint64(b), b[errorIDBytes:]})
 	}
 	return stored[:end], tree
 }

@@ -81,6 +81,18 @@ func TestErrorOfAnUnknownTypeStaysARefusal(t *testing.T) {
 	}
 }
 
+// After a restart, no command may have returned the error's type yet.
+func TestErrorsOfAnUnknownTypeAreToldApartByTheirFields(t *testing.T) {
+	for _, pair := range [][2]error{{deniedError{1}, deniedError{2}}, {&deniedError{1}, &deniedError{2}}} {
+		first, other := pair[0], pair[1]
+		stored, _ := resultOf(fmt.Errorf("no: %w", first))
+		forgetType(first)
+		later := decodeError(string(stored.encoded[1:]))
+		require.NotErrorIs(t, later, other)
+		require.ErrorIs(t, later, first)
+	}
+}
+
 // These formats never change. Release 15 has stored errors without the tree.
 func TestFormatOfStoredErrors(t *testing.T) {
 	notFound := callerr.NewStatusError(404, "not found")
