@@ -319,7 +319,7 @@ func (w retriedWrite) check(t *testing.T, rows []string, lostResults bool, about
 	case strings.Contains(w.err.Error(), raft.ErrKeyReused.Error()):
 		// A goroutine may start too late to match its command of an earlier attempt.
 		require.Equal(t, "side-by-side", w.route, about)
-		require.ErrorContains(t, w.err, "a key of its own", about)
+		require.ErrorContains(t, w.err, "commands whose order varies", about)
 		return false
 	default:
 		return false
