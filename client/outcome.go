@@ -52,10 +52,10 @@ func (o *outcome) isOwnRefusal() bool {
 	return h.Get(finalHeader) != "" || (h.Get(routeHeader) != "" && o.refusal.Error != "" && o.refusal.Changed == "")
 }
 
-// mayHideCommands reports whether the server has forbidden a retry although the body says that nothing has changed. The
-// route has then dropped the request's context, and has written a body that knows only of its last call.
-func (o *outcome) mayHideCommands() bool {
-	return o.refusal.Changed == "no" && o.response.Header.Get(finalHeader) != ""
+// mayHaveApplied reports whether the server says that the route may have applied a command. That overrides the body,
+// because a route that writes the body itself knows only of its last call.
+func (o *outcome) mayHaveApplied() bool {
+	return o.response != nil && o.response.StatusCode >= http.StatusBadRequest && o.response.Header.Get(appliedHeader) != ""
 }
 
 // judge classifies an HTTP response: whether a retry may succeed, and whether the attempt certainly had no effect. head

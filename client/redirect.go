@@ -9,7 +9,7 @@ import (
 // After the statuses 301 to 303, net/http turns a write into a GET. That suits a route that has applied the write, and
 // points to its result. But after a gateway's redirect the write is lost, and the GET must not pass for its success.
 
-// appliedHeader marks the redirect of a route that has applied a command.
+// appliedHeader marks the redirect of a route that has applied a command, and the failure of one that may have.
 const appliedHeader = "Raft-Applied"
 
 // unconfirmedWrite returns the write that a redirect has turned into the read r. It returns nil if there is none, or if

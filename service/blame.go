@@ -20,6 +20,7 @@ const (
 	// routeHeader marks a failure of the program's own, so that package client can tell it from a gateway's or the group's.
 	routeHeader = "Raft-Route"
 	// appliedHeader marks a redirect to the result of a write, so that package client can tell it from a gateway's.
+	// It also marks a failure that may have changed the state, because a body from [Status] may wrongly deny that.
 	appliedHeader = "Raft-Applied"
 )
 
@@ -30,19 +31,18 @@ func (r *response) markRoute(status int) {
 		if !r.passesOnGroupFailure() {
 			r.Header().Set(routeHeader, "true")
 		}
-		if status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout && r.mayHideCommands() {
+		calls := r.route.Calls()
+		isUnseen := status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout && isWrite(r.request) && !calls.HasFailed
+		if isUnseen || calls.MayHaveChangedBeside(calls.Own) {
+			r.Header().Set(appliedHeader, "maybe")
+		}
+		// The route may have dropped the request's context. Its commands then have no key, and a retry would apply them again.
+		if isUnseen && !calls.MayHaveChanged() && !calls.ExpectsRetries() {
 			r.Header().Set(finalHeader, "true")
 		}
 	case status >= http.StatusMultipleChoices && r.route.Calls().Applied:
 		r.Header().Set(appliedHeader, "true")
 	}
-}
-
-// mayHideCommands reports whether a write has failed although no call with the request's context has failed or sent a command.
-// The route may have dropped that context. Its commands then have no key, and a retry would apply them again.
-func (r *response) mayHideCommands() bool {
-	calls := r.route.Calls()
-	return isWrite(r.request) && !calls.HasFailed && !calls.MayHaveChanged() && !calls.ExpectsRetries()
 }
 
 // isOfUnseenCall reports whether a write has failed in a call that lacks the request's context. Its route may have sent any

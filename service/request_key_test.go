@@ -397,3 +397,42 @@ func TestAGetWithAKeyIsAppliedOnce(t *testing.T) {
 		}
 	})
 }
+
+// Status, and Reply behind some middleware, write "no" for these failures, because they see only the error.
+func TestTheClientNeverReportsAnAppliedWriteAsNotApplied(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		add, get := counterSteps(t, new(int))
+		unseen := context.Background()
+		routes := map[string]func(*http.Request) error{
+			"own key": func(r *http.Request) error {
+				require.NoError(t, add(unseen, Key(r, "ann")))
+				return tooLate(unseen, get)
+			},
+			"idempotent": func(r *http.Request) error {
+				Idempotent(func(http.ResponseWriter, *http.Request) { require.NoError(t, add(unseen)) })(nil, r)
+				return tooLate(unseen, get)
+			},
+			"context dropped after a command": func(r *http.Request) error {
+				require.NoError(t, add(r.Context()))
+				return tooLate(unseen, get)
+			},
+			"body decoded after a command": func(r *http.Request) error {
+				require.NoError(t, add(r.Context()))
+				return Decode(r, new(int))
+			},
+		}
+		for how, reply := range replies {
+			for name, route := range routes {
+				members := client.New("http://n1")
+				members.RetryFor, members.Base = 3*time.Second, routeTransport{t, func(w http.ResponseWriter, r *http.Request) {
+					if r.Method == "POST" {
+						reply(w, route(r))
+					}
+				}}
+				_, err := client.Call[int](t.Context(), &http.Client{Transport: members}, "POST", "/", "no number")
+				require.Error(t, err, "%s: %s", how, name)
+				require.NotErrorIs(t, err, client.ErrNotApplied, "%s: %s", how, name)
+			}
+		}
+	})
+}
