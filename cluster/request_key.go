@@ -22,8 +22,7 @@ func (r *route) apply(ctx context.Context, call *groupCall) (answer groupAnswer,
 		lacksKey, _ = r.machine().LacksKey(call.body)
 	}
 	if !lacksKey {
-		answer, err = r.do(ctx, call)
-		return answer, request.Link(err)
+		return r.do(ctx, call)
 	}
 	cmd, isAnswered := call.body, false
 	err = request.SendWithKey(ctx, r, func(key routecalls.Key) (err error) {
@@ -35,7 +34,7 @@ func (r *route) apply(ctx context.Context, call *groupCall) (answer groupAnswer,
 	if isAnswered {
 		return answer, nil
 	}
-	return answer, request.Link(callerr.Unchecked(err, callerr.ErrKeyUnchecked))
+	return answer, callerr.Unchecked(err, callerr.ErrKeyUnchecked)
 }
 
 func (r *route) machine() bridge.Machine { return bridge.MachineOf(r.c.router.sample) }

@@ -227,13 +227,22 @@ func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
 }
 
 // noteCommand reports the end of a command to its HTTP request, which may be nil. It returns the error for the command's caller.
-func (n *Node) noteCommand(request *routecalls.Request, result Result, err error) error {
+func (n *Node) noteCommand(request *routecalls.Request, cmd []byte, result Result, err error) error {
 	request.NoteCommand(err)
-	if request == nil || n.typed != nil {
+	if request == nil || (err == nil && n.typedHasSkipped(cmd, result)) {
 		return err
 	}
-	if refusal, ok := result.Value.(error); ok {
+	if refusal, ok := result.Value.(error); ok && n.typed == nil {
 		request.NoteRefusal(refusal)
 	}
 	return request.NoteOutcome(err)
+}
+
+// typedHasSkipped reports whether package typed has not run a committed command, as when its table of keys is full.
+func (n *Node) typedHasSkipped(cmd []byte, result Result) bool {
+	if n.typed == nil || n.typed.KeyRefusal(result.Value) == nil {
+		return false
+	}
+	_, isOwn := n.typed.LacksKey(cmd)
+	return isOwn || len(cmd) == 0
 }

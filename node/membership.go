@@ -116,7 +116,11 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 		return raft.Configuration{}, n.wrap("change peers", raft.NotAppended, err)
 	}
 	reply, err := n.replica.Requests.Ask(ctx, "change peers", r)
-	return reply.Configuration, routecalls.RequestOf(ctx).Link(err)
+	request := routecalls.RequestOf(ctx)
+	if raft.OutcomeOf(err) != raft.NotAppended {
+		_ = request.NoteOutcome(nil) // a change of members counts as a command
+	}
+	return reply.Configuration, request.Link(err)
 }
 
 // TransferLeadership makes another voter the leader (thesis §3.10), and returns that voter once it leads. If to is

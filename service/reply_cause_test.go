@@ -48,7 +48,7 @@ func TestARouteGetsTheSameErrorAsOtherCallers(t *testing.T) {
 	})
 }
 
-// A route adds a member, and then stores facts about it. Repeating both is safe, although the command has no key.
+// A route adds a member, and then stores facts about it. Repeating both is safe, because changes of members are idempotent.
 func TestTheClientRepeatsARouteThatHasOnlyChangedMembers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		add, _ := counterSteps(t, new(int))

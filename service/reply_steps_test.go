@@ -91,6 +91,10 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 				n.SubmitWait(ctx, []byte("row"), func(_ node.Result, err error) { done <- err })
 				return <-done
 			},
+			"ChangePeers": func(ctx context.Context) error {
+				_, err := n.ChangePeers(ctx, node.SetPriority(g.Leader(), 1))
+				return err
+			},
 		}
 		failing := map[string]step{
 			"command": commands["Do"], "Apply": commands["Apply"], "query": get,
@@ -107,11 +111,7 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 				_, err := n.NewSession(ctx)
 				return err
 			},
-			"ChangePeers": func(ctx context.Context) error {
-				_, err := n.ChangePeers(ctx, node.SetPriority(g.Leader(), 1))
-				return err
-			},
-			"SubmitWait": commands["SubmitWait"],
+			"ChangePeers": commands["ChangePeers"], "SubmitWait": commands["SubmitWait"],
 		}
 		for how, reply := range replies {
 			for last, fail := range failing {

@@ -17,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -69,7 +70,12 @@ func submit(ctx context.Context, n *node.Node, cmd []byte) (result node.Result, 
 }
 
 func startCluster(t *testing.T, groups ...string) *cluster.Cluster {
-	host := node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: transport.NewNetwork(1).Transport("n1:1"), Logger: quiet}
+	return startProcess(t, transport.NewNetwork(1), "n1", groups...)
+}
+
+// startProcess starts a process of the cluster whose seed is n1, and creates groups with one replica.
+func startProcess(t *testing.T, network *transport.Network, id string, groups ...string) *cluster.Cluster {
+	host := node.HostOptions{ID: raft.PeerID(id), Dir: t.TempDir(), Transport: network.Transport(id + ":1"), Logger: quiet}
 	c, err := cluster.Start(t.Context(), host, tableApp, cluster.Options{Seeds: []string{"n1:1"}, Replicas: 1, Admit: autopilot.AdmitAll})
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = c.Stop(context.Background()), host.Transport.Close() })
@@ -435,4 +441,60 @@ func TestTheClientNeverReportsAnAppliedWriteAsNotApplied(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAnErrorWarnsOnceOfAnEarlierAttempt(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		by := plainWay(t, "Apply")
+		answer := attempt(t, "k", func(w http.ResponseWriter, r *http.Request) {
+			Reply(w, 0, tooLate(r.Context(), func(ctx context.Context) error { _, err := by.add(ctx, "a"); return err }))
+		})
+		require.Equal(t, 1, strings.Count(answer, "an earlier call with the key"), answer)
+	})
+}
+
+func checkFailureAfterCommand(t *testing.T, by way) {
+	add := func(ctx context.Context) error {
+		_, err := by.add(ctx, "a")
+		return err
+	}
+	for how, reply := range replies {
+		fail := func(w http.ResponseWriter, r *http.Request) { reply(w, tooLate(r.Context(), add)) }
+		require.Regexp(t, `^503 .*"changed":"no"`, attempt(t, "", fail), how)
+		require.Regexp(t, `^504 .*"changed":"maybe"`, attempt(t, "", func(w http.ResponseWriter, r *http.Request) {
+			require.NoError(t, add(r.Context()))
+			fail(w, r)
+		}), how)
+	}
+}
+
+func TestAFailureAfterAnyKindOfCommandSaysMaybe(t *testing.T) {
+	slow.Test(t)
+	eachWay(t, checkFailureAfterCommand)
+	bubble.Test(t, func(t *testing.T) {
+		network := transport.NewNetwork(1)
+		startProcess(t, network, "n1", "acme")
+		checkFailureAfterCommand(t, typedWay(t, startProcess(t, network, "n2").Group("acme"), "Apply"))
+	})
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 1, func() fsm.StateMachine { return wrapperMachine{tableApp.NewMachine()} })
+		checkFailureAfterCommand(t, way{add: func(ctx context.Context, _ string) (int, error) {
+			_, err := g.Node(g.Leader()).Apply(ctx, []byte(wrapperCommand))
+			return 0, err
+		}})
+	})
+}
+
+// wrapperMachine wraps a typed state machine, and has one command of its own.
+type wrapperMachine struct{ fsm.StateMachine }
+
+const wrapperCommand = "own"
+
+func (m wrapperMachine) Unwrap() fsm.StateMachine { return m.StateMachine }
+
+func (m wrapperMachine) Apply(e raft.Entry) any {
+	if string(e.Data) == wrapperCommand {
+		return nil
+	}
+	return m.StateMachine.Apply(e)
 }

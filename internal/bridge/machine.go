@@ -106,7 +106,7 @@ type Machine interface {
 	LacksKey(cmd []byte) (lacks, isOwn bool)
 	// WithKey returns such a command with the key.
 	WithKey(cmd []byte, key routecalls.Key) []byte
-	// KeyRefusal returns nil if the result of Apply shows that a command has run with its key, now or earlier.
+	// KeyRefusal returns nil if the result of Apply shows that a command has run, now or earlier with its key.
 	KeyRefusal(value any) error
 	// KeyLifetime returns how long the group remembers a key without an expiry.
 	KeyLifetime() time.Duration

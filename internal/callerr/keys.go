@@ -47,7 +47,7 @@ var ErrNumberUnchecked = errors.New("an earlier call with this number of the ses
 // Unchecked adds a warning, such as [ErrKeyUnchecked], to err if a command was rejected before the group has looked for an
 // earlier attempt. The outcome stays [raft.NotAppended], which describes only this call.
 func Unchecked(err, warning error) error {
-	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrKeyReused) || errors.Is(err, ErrKeyUnused) {
+	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrKeyReused) || errors.Is(err, ErrKeyUnused) || errors.Is(err, warning) {
 		return err
 	}
 	return Explain(err, warning)

@@ -35,8 +35,9 @@ type Summary struct {
 	ownIsResult bool
 	// Applied is true if a command has been applied.
 	Applied bool
-	// commands counts the program's commands that have been applied, or may have been. Applied also covers the
-	// log entries that package typed rejects, and the commands of a cluster's directory.
+	// commands counts the program's commands that have been applied, or may have been. A typed command may count once for
+	// each layer that it passes. Applied also covers the log entries that package typed rejects, and the commands of a
+	// cluster's directory.
 	commands int
 	// pending counts the program's commands whose outcome is not known yet.
 	pending int
