@@ -107,15 +107,14 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // Recover the directory with the longest log, and start the other survivors unchanged. Compare the last
 // entries that "raftctl dir status" shows, first by term and then by index. If two logs have had leaders under different
 // recoveries, their terms are random: read both with "raftctl dir log".
-// A new voter with a longer log refuses the recovery, and the health of the recovered member says so. But if that voter starts
-// only after the election, its log can be overwritten, with its acknowledged commands. Its member then logs a warning.
+// A new voter with a longer log refuses the recovery, and the health of the recovered member says so. If that voter starts
+// only after the election, the group continues without its commands. It then stays out until you empty its directory.
 //
 // If you recover each survivor with the same voters, as with the peers.json of hashicorp/raft, the longest log of those that run
 // wins. A majority of the voters waits four election timeouts for the others, so start the longest log first. Once the group has
 // committed, a survivor that starts later never wins, even with a longer log.
 //
-// No recovery replaces a command that was acknowledged after another recovery. A member that has such commands stays out of a
-// group that may lack them, until you empty its directory.
+// A member also stays out of a group that may lack the commands which it has stored since another recovery.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
 // "raftctl dir recover", which also opens a bbolt log, and stores outside dir.

@@ -17,13 +17,16 @@ import (
 )
 
 // withSurvivors runs a test on the learners n2 to n4 of a group whose voter is lost. Only n4 has the last 5 of 10 writes.
-func withSurvivors(t *testing.T, test func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer)) {
+func withSurvivors(t *testing.T, test func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer), adjust ...func(*node.Options)) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		log := &logBuffer{}
 		c := newCluster(t, 1, func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(log, nil))
 			o.Snapshot = node.SnapshotPolicy{TrailingEntries: -1, Keep: 1}
+			for _, f := range adjust {
+				f(o)
+			}
 		})
 		all := c.join(2, 3, 4)
 		c.changed(c.leader(), node.AddLearner(all...))
@@ -127,47 +130,68 @@ func TestSurvivorKeepsWritesThatARecoveryHasDropped(t *testing.T) {
 	}
 }
 
-// After a restart, a member does not know which of its entries are committed, so it can't refuse the recovered group.
-func TestRestartedSurvivorWarnsOfTheEntriesThatItDrops(t *testing.T) {
+// After a restart, a member does not know which of its entries are committed.
+func TestRestartedSurvivorKeepsWritesThatARecoveryHasDropped(t *testing.T) {
 	slow.Test(t)
-	for how, recovered := range map[string][]raft.PeerID{
-		"shorter log": {"n2"}, "shorter log, compacted": {"n2"}, "longest log": {"n4"},
-	} {
-		t.Run(how, func(t *testing.T) {
+	for _, isCompacted := range []bool{false, true} {
+		t.Run(fmt.Sprint("the leader has compacted its log: ", isCompacted), func(t *testing.T) {
 			withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer) {
-				short, long := c.nodes["n2"].Status().Last, c.nodes["n4"].Status().Last
-				lastWrite := c.machine["n4"].all()[9]
+				last, writes := c.nodes["n4"].Status().Last, c.machine["n4"].all()
 				for _, p := range all {
 					c.stop(p.ID)
 				}
-				for _, id := range recovered {
-					_, err := node.Recover(c.dirs[id], all)
-					require.NoError(t, err)
-				}
+				_, err := node.Recover(c.dirs["n2"], all)
+				require.NoError(t, err)
 				c.start("n2")
 				c.start("n3")
-				if how == "shorter log" {
-					c.leader()
+				leader := c.leader()
+				c.write(leader, 100, 120)
+				if isCompacted {
+					c.snapshot(leader)
 				}
-				if how == "shorter log, compacted" {
-					c.write(c.leader(), 100, 120)
-					c.snapshot(c.leader())
-				}
-				c.start("n4")
-				c.write(c.leader(), 200, 201)
-				kept := c.converge()
-				time.Sleep(electionTimeout)
 
-				warnings := 1
-				if how == "longest log" {
-					require.Contains(t, kept, lastWrite)
-					warnings = 0
+				for range 2 {
+					late := c.start("n4")
+					time.Sleep(30 * electionTimeout)
+					require.Equal(t, last, late.Status().Last)
+					for _, n := range []*node.Node{late, leader} {
+						require.Contains(t, fmt.Sprint(n.Health().Problems), "keep its directory")
+					}
+					c.stop("n4")
 				}
-				require.Equal(t, warnings, log.count("has dropped entries"))
-				require.Equal(t, warnings, log.count(fmt.Sprintf("first=%d last=%d", short+1, long)))
+
+				require.Zero(t, log.count("has dropped entries"))
+				c.stop("n2")
+				c.stop("n3")
+				_, err = node.Recover(c.dirs["n4"], all[2:])
+				require.NoError(t, err)
+				c.start("n4")
+				require.Equal(t, writes, c.converge())
 			})
 		})
 	}
+}
+
+func TestSurvivorWithoutItsStateWarnsOfTheEntriesThatItDrops(t *testing.T) {
+	slow.Test(t)
+	withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer) {
+		short, long := c.nodes["n2"].Status().Last, c.nodes["n4"].Status().Last
+		c.snapshot(c.nodes["n4"])
+		time.Sleep(electionTimeout)
+		damaged := c.nodes["n4"].Status().Snapshot.Last
+		c.stop("n4")
+		c.damage("n4", damaged)
+		require.NoError(t, c.nodes["n2"].ResetPeers(within(t, time.Minute), all, node.Force()))
+		c.write(c.leader(), 100, 120)
+		c.snapshot(c.leader())
+
+		c.start("n4")
+
+		require.Len(t, c.converge(), 25)
+		time.Sleep(electionTimeout)
+		require.Equal(t, 1, log.count("has dropped entries"))
+		require.Equal(t, 1, log.count(fmt.Sprintf("first=%d last=%d", short+1, long)))
+	}, boltStores(t))
 }
 
 // The operator recovers a shorter log, and then follows the advice.

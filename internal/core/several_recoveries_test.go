@@ -79,7 +79,8 @@ func TestLateSurvivorNeverWins(t *testing.T) {
 
 	c.lose = nil
 	c.pass(5 * testElection)
-	require.Equal(t, []string{"x", "new"}, c.member("c").commands())
+	require.Equal(t, []string{"x", "new"}, c.leader().commands())
+	require.Equal(t, c.leader().id, c.member("c").Status().ContradictedBy)
 }
 
 // c has won its pre-votes, although the others have one more entry, as when that entry arrives late.
@@ -252,4 +253,59 @@ func TestSecondRecoveryReplacesTheEntriesOfADeposedLeader(t *testing.T) {
 	c.pass(10 * testElection)
 
 	require.Equal(t, []string{"x", "new"}, deposed.commands())
+}
+
+// c starts after the election, and has forgotten its commit index.
+func TestLateVoterStaysOutOfAFirstRecoveryOnlyWithALongerLog(t *testing.T) {
+	for name, ahead := range map[string][]raft.PeerID{"longer": {"c"}, "equal": nil, "shorter": {"a"}} {
+		t.Run(name, func(t *testing.T) {
+			c := survivorsOfSeven(t, ahead...)
+			late := c.member("c")
+			c.startAll("a", "b")
+			c.member("a").recover("a", "b", "c")
+			c.leaderWithin(12 * testElection).propose("new")
+			c.pass(testElection)
+
+			late.start()
+			last := late.log.Last()
+			c.pass(5 * testElection)
+
+			if name == "longer" {
+				require.Equal(t, last, late.log.Last())
+				require.Equal(t, c.leader().id, late.Status().ContradictedBy)
+			} else {
+				require.Equal(t, c.leader().commands(), late.commands())
+			}
+		})
+	}
+}
+
+// The logs first differ at an entry that is older than the other survivor's command, as in Figure 8 of the paper. Only the next
+// entry of the recovered log proves that this command was never committed.
+func TestFirstRecoveryReplacesTheEntriesOfADeposedLeader(t *testing.T) {
+	c := newCluster(t, "a", "b", "c", "d", "e")
+	a, b := c.elect("a"), c.member("b")
+	a.propose("x")
+	c.settle()
+	c.lose = only[*message.AppendEntries]
+	for _, m := range []*member{a, b} {
+		if m == b {
+			c.elect("b")
+		}
+		m.propose("of " + string(m.id))
+		c.settle()
+		m.crash()
+	}
+	a.start()
+	c.elect("a")
+	for _, m := range c.members {
+		m.crash()
+	}
+	c.inFlight, c.lose = nil, nil
+
+	c.startAll("a", "b")
+	a.recover("a", "b")
+	c.pass(10 * testElection)
+
+	require.Equal(t, []string{"x", "of a"}, b.commands())
 }

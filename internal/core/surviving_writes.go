@@ -13,8 +13,8 @@ import (
 // recovery, a member compares its log with those of the other members. After it, a member whose committed entries the
 // recovered group lacks stays out of that group, because the leader's next snapshot would replace them.
 //
-// A restart can make a member forget what is committed. So the writes of a recovered group need no commit index: their member
-// stays out unless the leader proves that it has them, or that they were never committed (raftlog/recovered_writes.go).
+// A restart can make a member forget what is committed. So writes need no commit index: their member stays out if the
+// recovered log lacks them, unless that log proves that they were never committed (raftlog/recovered_writes.go).
 
 // Survivor is a peer that this member has asked for its last entry; see [Core.CompareLogs].
 type Survivor struct {
@@ -73,7 +73,7 @@ func (c *Core) isSurvivorAhead(b *message.Members) bool {
 	return c.log.LastLed().Less(cmp.Or(b.LastLed, b.Last))
 }
 
-// conflict records a leader whose log contradicts this member's committed entries, or may lack the writes of a recovered group.
+// conflict records a leader whose log contradicts this member's committed entries, or may lack its writes because of a recovery.
 type conflict struct {
 	leader raft.PeerID
 	// commit is this member's commit index at the time. The conflict ends when the commit index rises.

@@ -34,7 +34,7 @@ var coreTestMutants = []mutant{
 	{"a recovered leader takes commands before its recovery is committed", "internal/core/founding.go", [][2]string{
 		{"c.configuration().Recovery.Index > c.log.Commit()", "false"}}},
 	{"a deposed leader's entries keep it out of a second recovery", "internal/core/raftlog/recovered_writes.go", [][2]string{
-		{"err != nil || opening.Recovery.Term != under", "err != nil || opening.Recovery.Term != under || true"}}},
+		{"err == nil && opening.Recovery.Term == under", "err == nil && opening.Recovery.Term == under && false"}}},
 	{"a full follower sleeps although it lags", "internal/core/quiescence.go", [][2]string{
 		{"c.quiet() && current}", "c.quiet() && (current || true)}"}}},
 	{"a recovery forgets a diverged survivor", "internal/core/forced_recovery.go", [][2]string{

@@ -107,13 +107,14 @@ func TestScenarioRecallDuringRecovery(t *testing.T) {
 	playRemembering(t, func(c *Cluster, _ *swarm.Stream) { c.loseMajority(c.Seed%2 == 0) })
 }
 
-// A forced recovery drops entries that a member remembers as committed. The member rejoins in a release that ignores the
-// file, and stores uncommitted entries at the same indexes.
+// A forced recovery drops entries that a member remembers as committed. The member rejoins with an older log, in a release
+// that ignores the file, and stores uncommitted entries at the same indexes.
 func TestScenarioRecallFromBeforeRecovery(t *testing.T) {
 	playRemembering(t, func(c *Cluster, draw *swarm.Stream) {
 		l := c.elect()
 		survivor, returning := c.but(l)[0], c.but(l)[1]
 		c.elapse(c.swarm.Election)
+		older := returning.copyDisk()
 		c.cutFor(never, []int{survivor.Index}, c.others(survivor.Index))
 		for range 4 {
 			c.busy(draw, l)
@@ -121,6 +122,7 @@ func TestScenarioRecallFromBeforeRecovery(t *testing.T) {
 		c.elapse(4 * c.swarm.Election)
 		remembered := returning.Status.Committed
 		l.stopForGood()
+		c.putBack(returning, older)
 		returning.switchOff()
 		c.elapse(c.swarm.Election)
 		c.mend()

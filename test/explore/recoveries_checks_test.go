@@ -10,19 +10,19 @@ import (
 
 // Several recoveries fork a group's history, so the paper's checks don't apply to their worlds. These take their place (I85):
 //
-//   - No member ever loses a write that a recovered group has acknowledged, whenever the other recoveries were made.
-//   - A later leader of the same voters has that write.
+//   - No member ever loses an acknowledged write, whenever the recoveries were made.
+//   - If a recovered group has acknowledged the write, a later leader of the same voters has it.
 //   - The members serve. If the operator has a choice to make, it is enough that one of them says so.
 
-// write is a command of a recovered group.
+// write is a command.
 type write struct {
 	raft.LogID
-	// recovery is the term of the last recovery before the command. Two forks can reach the same term and index.
+	// recovery is the term of the last recovery before the command, or 0. Two forks can reach the same term and index.
 	recovery raft.Term
 }
 
 // maxWrites limits the commands of a world with forks, and its snapshots.
-const maxWrites = 2
+const maxWrites = 3
 
 // acknowledgement says who has committed a write.
 type acknowledgement struct {
@@ -57,7 +57,7 @@ func (p *forkPast) writesOf(m *state) (writes []write) {
 	for _, e := range m.log.entries {
 		if e.Kind == raft.EntryConfiguration {
 			conf = must(raft.DecodeConfiguration(e.Index, e.Data))
-		} else if conf.Recovery.Term != 0 {
+		} else {
 			writes = append(writes, write{e.ID(), conf.Recovery.Term})
 		}
 	}
@@ -93,8 +93,8 @@ func (p *forkPast) observe(before, m *state) (fault string) {
 		switch {
 		case a == acknowledgement{} || slices.Contains(has, a.write):
 		case slices.Contains(p.writesOf(before), a.write):
-			return fmt.Sprintf("I85: %s loses the write %v, which a recovered group has acknowledged", m.id, a.LogID)
-		case m.leads() && m.Term > a.term && votersOf(&m.Configuration) == a.voters:
+			return fmt.Sprintf("I85: %s loses the write %v, which was acknowledged", m.id, a.LogID)
+		case a.recovery != 0 && m.leads() && m.Term > a.term && votersOf(&m.Configuration) == a.voters:
 			return fmt.Sprintf("I85: %s leads term %d without the write %v, which its voters have acknowledged", m.id, m.Term, a.LogID)
 		}
 	}

@@ -85,12 +85,20 @@ const (
 	// unequal: a has the longest log, and c has the shortest.
 	unequal = founded + "a takes a command; a talks to b; a takes a command; all members restart;"
 
-	// recoveredOnce: a leads after a recovery, which b and c have too. It has left out d, which was a learner.
-	recoveredOnce = founded + `a adds d as a learner; a talks to b; a talks to d; a talks to c; all members restart;
+	// withLearner: a leads, and all have the same log, also the learner d.
+	withLearner = founded + "a adds d as a learner; a talks to b; a talks to d; a talks to c;"
+
+	// recoveredOnce: a leads after a recovery, which b and c have too. It has left out d.
+	recoveredOnce = withLearner + `all members restart;
 		a is recovered with all in term 10; a seeks election with b; a talks to c;`
 )
 
 var smallRecoveryWorlds = []*world{
+	{name: "first_recovery", members: 4, forks: true, terms: 19, safetyOnly: true,
+		prefix: withLearner + "a takes a command; a talks to b; all members restart;",
+		steps:  wholeElections(times{recoverWithD: 1, electWith: 1, takeSnapshot: 1, talk: 2}),
+		only:   takers{recoverWithD: "c", electWith: "c", takeSnapshot: "c", talk: "c"},
+		goals:  []goal{staysOut}},
 	{name: "abandoned_recovery", members: 3, forks: true, recoversFirst: true, terms: 39,
 		prefix: stopped + "c is recovered alone in term 20; c seeks election with a;",
 		steps:  wholeElections(times{recoverAll: 2, electWith: 2, command: 1, talk: 1}),
@@ -108,6 +116,12 @@ var smallRecoveryWorlds = []*world{
 }
 
 var largeRecoveryWorlds = []*world{
+	// Here the last leader's write may or may not be committed, and its log may or may not be the recovered one.
+	{name: "first_recovery", members: 4, forks: true, terms: 19,
+		prefix: withLearner + "a takes a command;",
+		steps:  wholeElections(times{restartAll: 1, recoverWithD: 1, electWith: 1, takeSnapshot: 1, talk: 3}),
+		only:   takers{recoverWithD: "bc"},
+		goals:  []goal{staysOut}},
 	{name: "each_recovered", members: 3, forks: true, terms: 39, prefix: unequal,
 		steps: wholeElections(times{recoverAll: 3, electWith: 2, command: 1, talk: 1}),
 		goals: []goal{writesAfterRecovery}},

@@ -266,3 +266,18 @@ func TestStateMachineStallsOnlyWhileItHasWork(t *testing.T) {
 	require.False(t, l.ApplyStalled(time.Hour+time.Second, time.Second))
 	require.Equal(t, 5, l.ApplyingBytes())
 }
+
+// The log's writes are the entries 2 to 4, of term 2, and its configuration names no recovery.
+func TestSnapshotOfAFirstRecoveryEndangersOnlyWritesThatReachItsIndex(t *testing.T) {
+	for name, c := range map[string]struct {
+		recovery raft.LogID
+		want     bool
+	}{
+		"the log is longer":                   {raft.LogID{Term: 9, Index: 4}, true},
+		"the log is the recovered one":        {raft.LogID{Term: 9, Index: 5}, false},
+		"an early release has not named that": {raft.LogID{Term: 2, Index: 2}, false},
+	} {
+		s := raft.SnapshotMeta{Last: raft.LogID{Term: 10, Index: 20}, Configuration: raft.Configuration{Recovery: c.recovery}}
+		require.Equal(t, c.want, newLog(t, 2, 2, 2).SnapshotEndangersWrites(c.recovery.Term, &s), name)
+	}
+}

@@ -8,7 +8,8 @@ import (
 
 // keepDirectory is the advice for a member whose committed entries contradict its leader's log.
 const keepDirectory = "as after a recovery from a shorter log. Stop it, and keep its directory, which may have the only " +
-	"copy of acknowledged writes: a restart may overwrite them; see docs/RUNBOOK.md"
+	"copy of acknowledged writes. Then repeat the writes that you need and start it empty, or recover from that directory " +
+	"instead; see docs/RUNBOOK.md"
 
 // addAgain is the advice for a member that a forced recovery has excluded. Emptying its directory is not enough: empty
 // members that may bootstrap try to create the old group again, and are excluded again.

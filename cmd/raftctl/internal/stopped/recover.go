@@ -23,7 +23,7 @@ const recoverHelp = `For a group in which a majority of the voters has lost its 
 command that is not in the log of the chosen survivor is lost.
 
 Recover the directory with the longest log, and start the other survivors unchanged. A voter with a
-longer log refuses the recovery, but is overwritten if it starts only after the election.
+longer log refuses the recovery, or stays out if it starts only after the election.
 
 1. Make sure that the lost members are stopped, and stay stopped: if they can still form a majority,
    there are two groups from then on. If one of their disks can be saved, save it instead.
@@ -482,7 +482,7 @@ func (r *recovery) String() string {
 		add("The longest log (*) is that of %s.", r.Survivor)
 	}
 	if ids := r.uncompared(); ids != "" {
-		add("It was NOT compared with the log of %s. A longer log there blocks the recovery, or is overwritten if its member starts late.\n"+
+		add("It was NOT compared with the log of %s. A longer log there blocks the recovery, or keeps its member out if that starts late.\n"+
 			"Recover only ONE directory, the one whose last entry in raftctl dir status is the newest, and leave the others unchanged.", ids)
 	}
 	lines = append(lines, r.unusedLogs...)
