@@ -133,7 +133,7 @@ func EncodedBytes(m *raft.Message) int {
 	case *message.InstallSnapshot:
 		n += installBytes + len(raft.EncodeConfiguration(b.Meta.Configuration))
 	case *message.Members:
-		n += smallBodyBytes + len(raft.EncodeConfiguration(b.Configuration))
+		n += 2*smallBodyBytes + len(raft.EncodeConfiguration(b.Configuration))
 	case *message.Heartbeat:
 		n += smallBodyBytes + len(b.Addr)
 	case *message.HostHeartbeat:

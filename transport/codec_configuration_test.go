@@ -39,7 +39,10 @@ func TestLargestConfigurationFitsIntoEachMessage(t *testing.T) {
 		&message.InstallSnapshot{Meta: raft.SnapshotMeta{Last: last, Configuration: c, Bytes: large, Files: 100_000}},
 		&message.Members{Configuration: c, Last: last, Led: true, LastLed: last, LedUnder: last.Term},
 	} {
-		_, err := Decode(Encode(nil, &raft.Message{Group: "g", From: "a", To: "b", Term: large, Body: body}))
+		m := &raft.Message{Group: "g", From: "a", To: "b", Term: large, Body: body}
+		encoded := Encode(nil, m)
+		_, err := Decode(encoded)
 		require.NoError(t, err, "%T", body)
+		require.LessOrEqual(t, len(encoded), EncodedBytes(m), "%T", body)
 	}
 }

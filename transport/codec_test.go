@@ -64,7 +64,7 @@ var kinds = map[string]func(t *rapid.T, term raft.Term) raft.Body{
 	"Members": func(t *rapid.T, _ raft.Term) raft.Body {
 		c := configuration(t)
 		c.Index = raft.Index(number(t))
-		return &message.Members{Configuration: c, Last: logID(t), Led: flag(t)}
+		return &message.Members{Configuration: c, Last: logID(t), Led: flag(t), LastLed: logID(t), LedUnder: logID(t).Term}
 	},
 	"InstallSnapshotReply": func(t *rapid.T, _ raft.Term) raft.Body {
 		return &message.InstallSnapshotReply{Last: logID(t), Bytes: int64(number(t)), Done: flag(t),
