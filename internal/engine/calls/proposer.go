@@ -10,7 +10,6 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/trialwatch"
 	"github.com/jraft-go/jraft/internal/engine/view"
 	"github.com/jraft-go/jraft/internal/member/apply"
-	"github.com/jraft-go/jraft/internal/switches"
 )
 
 // Proposer admits, proposes and retries the commands of a member's callers.
@@ -48,7 +47,8 @@ type ProposerOptions struct {
 	MaxCommandBytes int
 	MaxPendingBytes int64
 	Version         uint32
-	Off             switches.Off
+	// These are the two fields of switches.Off that concern a Proposer.
+	NoThrottle, NoSubmitWindow bool
 }
 
 // Init must be called before any other method.
