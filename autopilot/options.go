@@ -59,7 +59,7 @@ type Options struct {
 	// StableAfter is how long a learner must have been healthy to be promoted. Default: ten election
 	// timeouts.
 	//
-	// There is one exception, because a learner takes long to catch up while commands take all of the group's time. If a voter is
+	// There is one exception, because a learner never catches up while commands take all of the group's time. If a voter is
 	// dead and no other change is due, its vote goes to a learner that has received entries for StableAfter, and has had no
 	// problem other than being behind. That includes the vote of a dead voter that the leader had to remove first.
 	StableAfter time.Duration

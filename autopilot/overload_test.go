@@ -35,9 +35,8 @@ func (s *site) startSlow(ids string) {
 	}
 }
 
-// While commands take all of a group's time, a new learner applies them no faster than they arrive, until the leader
-// pauses for it. Only the replacement of a dead voter does not wait for that.
-func TestVoterIsReplacedDuringOverload(t *testing.T) {
+// While commands take all of a group's time, a new learner applies them no faster than they arrive, so it stays behind.
+func TestOnlyADeadVoterIsReplacedDuringOverload(t *testing.T) {
 	slow.Test(t)
 	for deadAfter, want := range map[time.Duration]string{5 * time.Second: "013", 0: "012"} {
 		t.Run("DeadAfter "+deadAfter.String(), func(t *testing.T) {
@@ -62,13 +61,11 @@ func TestVoterIsReplacedDuringOverload(t *testing.T) {
 
 				s.stop("2")
 				s.startSlow("3")
-				time.Sleep(20 * time.Second)
+				time.Sleep(40 * time.Second)
 
 				require.Equal(s, want, ids(leader.Status().Configuration.Voters), s.pilots[0].Doing())
 				require.Greater(s, leader.Status().Applied, s.pilots[3].Node().Status().Applied+50, "the new member is still behind")
 				if deadAfter == 0 {
-					time.Sleep(time.Minute)
-					require.Equal(s, "013", ids(leader.Status().Configuration.Voters), s.pilots[0].Doing())
 					return
 				}
 

@@ -14,9 +14,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// withOverload runs a test with the group g0 on a, b and c, and nothing on d. Commands take all of the group's time, so
-// a new replica stays behind until the leader pauses for it.
-func withOverload(t *testing.T, test func(t *testing.T, f *fleet)) {
+// withOverload runs a test with the group g0 on a, b and c, and nothing on d. Commands take all of the group's time until
+// the test calls endLoad, so a new replica stays behind.
+func withOverload(t *testing.T, test func(t *testing.T, f *fleet, endLoad func())) {
 	withEmptyFleet(t, func(t *testing.T, f *fleet) {
 		f.BeforeReplica = func(_ raft.PeerID, o *node.Options, s *rig.State) error {
 			o.Snapshot, s.Before = node.SnapshotPolicy{}, func() { time.Sleep(200 * time.Millisecond) }
@@ -26,8 +26,8 @@ func withOverload(t *testing.T, test func(t *testing.T, f *fleet)) {
 		f.found(1, "a", "b", "c")
 		var callers sync.WaitGroup
 		load, cancel := context.WithCancel(t.Context())
-		defer callers.Wait()
-		defer cancel()
+		endLoad := func() { cancel(); callers.Wait() }
+		defer endLoad()
 		for range 4 {
 			callers.Go(func() {
 				for ; load.Err() == nil; time.Sleep(time.Millisecond) {
@@ -36,13 +36,13 @@ func withOverload(t *testing.T, test func(t *testing.T, f *fleet)) {
 			})
 		}
 		time.Sleep(20 * time.Second)
-		test(t, f)
+		test(t, f, endLoad)
 	})
 }
 
 func TestDrainReplacesADeadProcessDuringOverload(t *testing.T) {
 	slow.Test(t)
-	withOverload(t, func(t *testing.T, f *fleet) {
+	withOverload(t, func(t *testing.T, f *fleet, _ func()) {
 		f.Kill("c")
 		settle()
 		settle()
@@ -57,16 +57,15 @@ func TestDrainReplacesADeadProcessDuringOverload(t *testing.T) {
 
 func TestMoveOffARunningProcessWaitsUntilItsTargetIsLevel(t *testing.T) {
 	slow.Test(t)
-	withOverload(t, func(t *testing.T, f *fleet) {
+	withOverload(t, func(t *testing.T, f *fleet, endLoad func()) {
 		ended := make(chan error, 1)
 		plan := f.must(f.Drain(t.Context(), "c"))
 		go func() { ended <- f.Run(t.Context(), plan, nil) }()
-		time.Sleep(30 * time.Second)
+		time.Sleep(90 * time.Second)
 		require.Empty(t, ended)
 		require.Equal(t, "abcd", f.holders("g0"))
 
-		time.Sleep(time.Minute)
-		require.NotEmpty(t, ended, "the leader's pauses have not let the target catch up")
+		endLoad()
 		require.NoError(t, <-ended)
 		require.Equal(t, "abd", f.holders("g0"))
 	})

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/pause"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
 )
@@ -75,8 +74,6 @@ type catchUp struct {
 	outruns int
 
 	large largeEntry
-	// learner follows the state machine of a peer that does not vote; see lagging_learners.go.
-	learner pause.Learner
 }
 
 // largeEntry tracks the attempts to send a peer an entry that may be too large for a message. Only the first such entry

@@ -28,8 +28,6 @@ type SpeedOptions struct {
 	KeepLeader bool
 	// NoWarning keeps the verdicts out of the health report.
 	NoWarning bool
-	// NoPauses keeps a leader from holding commands back for a learner; see lagging_learners.go.
-	NoPauses bool
 }
 
 // period is the time between two surveys, and hurried is that time while a member looks slow.

@@ -300,13 +300,12 @@ func (c *Core) memberMismatch(p *follower) Hindrance {
 }
 
 // drains reports whether this leader is delaying new commands so that voters can catch up before a membership change
-// ([Core.awaitFullVoters]), so that a learner can (lagging_learners.go), or so that its log can skip ahead (index_skip.go).
+// ([Core.awaitFullVoters]), or so that its log can skip ahead (index_skip.go).
 func (c *Core) drains() bool {
-	l := c.leading
-	return (l != nil && l.change != nil && l.change.drains) || (l != nil && l.pauses.Holds()) || c.skipDelaysCommands()
+	return (c.leading != nil && c.leading.change != nil && c.leading.change.drains) || c.skipDelaysCommands()
 }
 
-// resumeCommands processes the queued commands once [Core.drains] has stopped delaying them.
+// resumeCommands processes the queued commands once a membership change has stopped delaying them; see awaitFullVoters.
 func (c *Core) resumeCommands() {
 	if l := c.leading; l != nil {
 		drained := l.drained

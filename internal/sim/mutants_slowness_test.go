@@ -26,12 +26,4 @@ var slownessScripted = []mutant{
 		{"now-h.slowSince < endurance*patience<<(2*h.endured)", "false"}}},
 	{"a successor that declines stays for ever", "internal/core/speed/handover.go", [][2]string{
 		{"h.onProbation, h.futile = false, ", "h.futile = "}}},
-	{"a saturated leader makes no pause for a learner", "internal/core/witness.go", [][2]string{
-		{" || (l != nil && l.pauses.Holds())", ""}}},
-	{"a learner that has caught up gets pauses again", "internal/core/pause/pause.go", [][2]string{
-		{"l.isNear(leader) {\n\t\tl.phase = finished", "l.isNear(leader) {\n\t\tl.phase = watched"}}},
-	{"a learner that does not gain keeps its pauses", "internal/core/pause/pause.go", [][2]string{
-		{"case l.phase == helped && pace < gainingPace:", "case false:"}}},
-	{"a far slower learner gets pauses", "internal/core/pause/pause.go", [][2]string{
-		{" && hopelessPace <= pace", ""}}},
 }

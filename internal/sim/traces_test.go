@@ -111,7 +111,7 @@ var tracedSettings = map[string]func(*Config){
 	"KeepLeader": func(c *Config) {
 		c.SlowAfter = 2
 		ownSwarm(c).Limits.Speed = core.SpeedOptions{
-			KeepLeader: true, NoWarning: true, NoPauses: true, Processor: func() speed.ProcessorUse { return speed.ProcessorUse{Cores: 1} },
+			KeepLeader: true, NoWarning: true, Processor: func() speed.ProcessorUse { return speed.ProcessorUse{Cores: 1} },
 		}
 	},
 	"Limits": func(c *Config) {

@@ -31,6 +31,7 @@ type passage struct{ page, quote string }
 var (
 	skipsUnhealthyGroup = passage{"internals/HOSTS.md",
 		"a group has no leader, or a voter other than the source has a [problem](../HEALTH.md) | the group is skipped with the reason"}
+	waitsUnderLoad = passage{"AUTOPILOT.md", "It then replaces only a dead voter, and other promotions wait."}
 	// fullVoterLacksCommand is the one limit that the oracle knows, because no text of an alarm tells it from a fault.
 	fullVoterLacksCommand = passage{"ASSUMPTIONS.md", "If it lacks one, a change that needs this member waits until there is room."}
 )
@@ -48,10 +49,21 @@ var excuses = []excuse{
 		passage{"library/HOSTS.md", "A process that is too full to store its drain makes that command fail after the moves, so repeat it."}},
 	{`hosts/restore/(full|no-space)@.*`, []table.Alarm{unclean}, `stage entry \d+ of a backup: .*disk full`,
 		passage{"library/HOSTS.md", "Unlike a single member, the replica has failed instead of waiting"}},
+	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []table.Alarm{stuck}, `deadline exceeded; health: .*n[45]: has applied \d+ of \d+ entries`,
+		passage{"library/HOSTS.md", "its move off a running process can wait without end"}},
+
+	{`pilot[^/]*/leave.*/saturated`, []table.Alarm{stuck}, `has not left yet.*health: .*is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
+	{`pilot-disk/(replace-dead|leave)/saturated`, []table.Alarm{stuck, mute}, `health: .*n[45]: has applied nothing for`,
+		passage{"AUTOPILOT.md", "A learner that takes over five election timeouts for one batch of commands counts as stalled"}},
+	// The learners arrive too late: the autopilot has removed the dead voter, and has demoted another one to keep the number odd.
+	{`pilot-five/replace-dead(-late)?/saturated`, []table.Alarm{stuck}, `health: .*has 3 voters and should have 5; the next promotion needs 2 stable learners`,
+		waitsUnderLoad},
 
 	{`cluster/add/full@voters`, []table.Alarm{stuck},
 		`health: .*Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
 		passage{"internals/HOSTS.md", "A rebalance skips the group"}},
+	{`cluster[^/]*/drain/saturated`, []table.Alarm{stuck}, `n2 is not drained.*health: .*n[45]: behind: has applied \d+ of \d+ entries`,
+		passage{"CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
 	{`cluster/create/full@voters`, []table.Alarm{lied}, `disk full; not appended`,
 		passage{"DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
 	{`cluster/add/older@newcomer`, []table.Alarm{mute}, `n4 serves no group.*health: $`,

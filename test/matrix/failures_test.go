@@ -38,9 +38,6 @@ var everFailed = []string{
 	// A dead voter is replaced by a learner that never draws level.
 	`(pilot|hosts|hosts-five)/replace-dead(-late)?/saturated`,
 	`pilot/replace-dead/saturated-reused-address`,
-	// A learner can't catch up in a saturated group, unless the leader pauses for it.
-	`(pilot-five|pilot-disk)/replace-dead/saturated`,
-	`(pilot/leave|(hosts|cluster|cluster-disk)/drain)/saturated`,
 	// A backup does not fit.
 	`node/restore/(full|no-space)@.*`,
 }
@@ -52,6 +49,11 @@ var unmended = []struct{ cells, reason string }{}
 var knownFaults = []struct{ cell, reason string }{
 	{"pilot/replace-dead/full-before-death@bystander", "a full voter that lacks a command can't store the replacement of a dead one"},
 	{"node-disk/replace-dead/full@voters", "a full leader with its state on disk can't take the snapshot that a new member needs"},
+	{"pilot-five/replace-dead/saturated", "a saturated group of five that has shrunk to three does not grow back"},
+	{"pilot-disk/replace-dead/saturated", "a learner with slow batches looks stalled, so a saturated group keeps its dead voter"},
+	{"pilot/leave/saturated", "no member can leave a saturated group"},
+	{"hosts/drain/saturated", "a running Host can't be drained of a saturated group"},
+	{"cluster/drain/saturated", "a running process of a cluster can't be drained of a saturated group"},
 	{"hosts/drain/hung@subject", "a replica that hangs can't be deleted"},
 	{"hosts/restore/full@bystander", "a replica of a Host fails if it has no room for a backup"},
 	{"cluster/create/full@voters", "Create succeeds on full disks if the states are in memory"},

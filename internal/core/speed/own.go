@@ -17,8 +17,6 @@ type Work struct {
 
 	// The other fields describe only a state machine.
 
-	// Applying is the time spent on batches of entries. Unlike the Busy of a typed state machine, it includes the work of storing the state.
-	Applying time.Duration
 	// Blocked is the part of Busy in which the state machine may have waited for a query.
 	Blocked time.Duration
 	// Batches is the number of batches that are applied at least in part, and Batched is the number of their entries.

@@ -56,7 +56,7 @@ func (p *Proposer) CommandCost(c message.Command) time.Duration {
 // admitInTurn is like [Proposer.admit], but also waits until a slow command may pass the throttle. The ticket is nil for
 // a quick command. Return it when the command has run or failed, even if its caller leaves earlier.
 func (p *Proposer) admitInTurn(ctx context.Context, cmd []byte, o *CommandOptions, timed *calltime.Call) (*admission.Ticket, error) {
-	if err := p.admit(cmd, o); err != nil || p.opts.NoThrottle || !p.gauge.HasSlowCommands(timed.Begun) {
+	if err := p.admit(cmd, o); err != nil || p.opts.Off.Throttle || !p.gauge.HasSlowCommands(timed.Begun) {
 		return nil, err
 	}
 	c := admission.Call{

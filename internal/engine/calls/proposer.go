@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/trialwatch"
 	"github.com/jraft-go/jraft/internal/engine/view"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/switches"
 )
 
 // Proposer admits, proposes and retries the commands of a member's callers.
@@ -47,8 +48,7 @@ type ProposerOptions struct {
 	MaxCommandBytes int
 	MaxPendingBytes int64
 	Version         uint32
-	// These are the two fields of switches.Off that concern a Proposer.
-	NoThrottle, NoSubmitWindow bool
+	Off             switches.Off
 }
 
 // Init must be called before any other method.

@@ -98,7 +98,6 @@ func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
 		}
 	}
 	w.Busy, w.Blocked = m.busy+present, m.queries.waitedUntil(now)
-	w.Applying = w.Busy
 	if m.kind == Typed {
 		w.Busy, w.Count = m.uses.CommandTotals()
 		return w

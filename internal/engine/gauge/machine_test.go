@@ -97,7 +97,7 @@ func TestUnfinishedBatchCounts(t *testing.T) {
 	a := newApplier()
 	a.begin(100)
 	a.entry(time.Second)
-	require.Equal(t, speed.Work{Busy: time.Second, Applying: time.Second, Count: 1, Batches: 1, Batched: 100, InOneCall: true}, a.work())
+	require.Equal(t, speed.Work{Busy: time.Second, Count: 1, Batches: 1, Batched: 100, InOneCall: true}, a.work())
 }
 
 // Callers that wait for a slow commit form two crowds, so that small and large batches take turns.

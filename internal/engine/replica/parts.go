@@ -25,8 +25,7 @@ func (r *Replica) initCalls() {
 		Snapshotter: r.snapshotter, ExistingData: o.existingData(), Recalled: r.remembered.recalledIndex(),
 	})
 	r.Proposer.Init(parts, r.tracer, &r.Reader, calls.ProposerOptions{
-		Typed: o.Typed, MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.MaxPendingBytes, Version: o.Version,
-		NoThrottle: o.Off.Throttle, NoSubmitWindow: o.Off.SubmitWindow,
+		Typed: o.Typed, MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.MaxPendingBytes, Version: o.Version, Off: o.Off,
 	})
 }
 

@@ -231,7 +231,7 @@ func (g *Group) CheckTarget(id raft.PeerID) error {
 // CheckRepairTarget is like [Group.CheckTarget], but accepts a new replica that is only behind, if the group lacks a
 // working voter until that replica has a vote. from is the member that it replaces, or "" if it is added.
 //
-// While commands take all of a group's time, a new replica takes long to draw level with the others. Elections and commits need
+// While commands take all of a group's time, a new replica never draws level with the others. Elections and commits need
 // only its log, and the leader promotes no learner whose log lags.
 func (g *Group) CheckRepairTarget(from, to raft.PeerID) error {
 	// One more voter does not enlarge the quorum of an even number of voters.

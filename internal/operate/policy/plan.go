@@ -140,7 +140,7 @@ func (p *planner) replace() (steps []Step) {
 }
 
 // replaceUnderLoad is like replace, but gives the vote of a dead voter to a learner that is only behind. While commands take all
-// of a group's time, a new learner takes long to become stable. A vote needs only the log, and the change itself waits for that.
+// of a group's time, a new learner never becomes stable. A vote needs only the log, and the change itself waits for that.
 func (p *planner) replaceUnderLoad() (steps []Step) {
 	relaxed := p.underLoad()
 	for _, out := range filter(p.voters, p.dead) {
