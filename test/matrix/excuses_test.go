@@ -64,6 +64,8 @@ var excuses = []excuse{
 		passage{"internals/HOSTS.md", "A rebalance skips the group"}},
 	{`cluster[^/]*/drain/saturated`, []table.Alarm{stuck}, `n2 is not drained.*health: .*n[45]: behind: has applied \d+ of \d+ entries`,
 		passage{"CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
+	{`cluster-disk/drain/saturated`, []table.Alarm{stuck, mute}, `n2 is not drained.*health: .*n[45]: stalled: has applied nothing for`,
+		passage{"CLUSTER_REFERENCE.md", "a new replica on disk counts as stalled if one batch of its commands takes over five election timeouts"}},
 	{`cluster/create/full@voters`, []table.Alarm{lied}, `disk full; not appended`,
 		passage{"DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
 	{`cluster/add/older@newcomer`, []table.Alarm{mute}, `n4 serves no group.*health: $`,
