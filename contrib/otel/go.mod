@@ -3,8 +3,8 @@ module github.com/jraft-go/jraft/contrib/otel
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270105194006-dcba2743f255
-	github.com/jraft-go/jraft/contrib/prometheus v0.0.0-20270105194006-dcba2743f255
+	github.com/jraft-go/jraft v0.0.0-20270105212634-45660f0491f1
+	github.com/jraft-go/jraft/contrib/prometheus v0.0.0-20270105212634-45660f0491f1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/contrib/bridges/prometheus v0.73.0

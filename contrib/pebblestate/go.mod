@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7
-	github.com/jraft-go/jraft v0.0.0-20270105194006-dcba2743f255
+	github.com/jraft-go/jraft v0.0.0-20270105212634-45660f0491f1
 	github.com/stretchr/testify v1.12.1
 	golang.org/x/sys v0.48.0
 )

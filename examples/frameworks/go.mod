@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/danielgtaylor/huma/v2 v2.40.0
-	github.com/jraft-go/jraft v0.0.0-20270105194006-dcba2743f255
+	github.com/jraft-go/jraft v0.0.0-20270105212634-45660f0491f1
 	google.golang.org/protobuf v1.36.12
 )
 

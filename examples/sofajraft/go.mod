@@ -3,8 +3,8 @@ module github.com/jraft-go/jraft/examples/sofajraft
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270105194006-dcba2743f255
-	github.com/jraft-go/jraft/contrib/sofajraft v0.0.0-20270105194006-dcba2743f255
+	github.com/jraft-go/jraft v0.0.0-20270105212634-45660f0491f1
+	github.com/jraft-go/jraft/contrib/sofajraft v0.0.0-20270105212634-45660f0491f1
 	github.com/stretchr/testify v1.12.1
 )
 

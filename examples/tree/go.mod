@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270105194006-dcba2743f255
+	github.com/jraft-go/jraft v0.0.0-20270105212634-45660f0491f1
 	github.com/tidwall/btree v1.8.2
 )
 
