@@ -356,7 +356,7 @@ func (g *processes) do(method, id, key, value string) (string, error) {
 // awaitCopy waits until the leader knows that a member has the whole log on its disk.
 func (g *processes) awaitCopy(id string) {
 	g.Helper()
-	c := clientWith(g, "--addr", strings.Join(g.asked(), ","))
+	c := clientWith(g, "--addr", strings.Join(g.asked(), ","), "--header", "Authorization: Bearer secret")
 	require.Eventually(g, func() bool {
 		v, err := c.Look(g.Context())
 		if err != nil || v.Best().Role != "leader" {
