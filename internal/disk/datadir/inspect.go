@@ -45,6 +45,7 @@ type Report struct {
 
 	Snapshots      []raft.SnapshotMeta // the undamaged snapshots, newest first
 	SnapshotErrors []error             // one for each damaged snapshot
+	DamagedEnds    []raft.LogID        // the last entries of the damaged snapshots
 	// ForeignError is not nil if the snapshots are from another group than the log. The member then does not start, and the
 	// fields that describe the log may describe the newest snapshot instead.
 	ForeignError error
@@ -147,10 +148,15 @@ func (r *Report) readSnapshots(d Dir, all bool) (err error) {
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	r.SnapshotErrors = s.Problems()
+	for _, problem := range r.SnapshotErrors {
+		if damage, ok := problem.(interface{ SnapshotID() raft.LogID }); ok {
+			r.DamagedEnds = append(r.DamagedEnds, damage.SnapshotID())
+		}
+	}
 	for _, meta := range s.All() {
 		if all || len(r.Snapshots) == 0 {
 			if err := s.Verify(meta.Last); err != nil {
-				r.SnapshotErrors = append(r.SnapshotErrors, err)
+				r.SnapshotErrors, r.DamagedEnds = append(r.SnapshotErrors, err), append(r.DamagedEnds, meta.Last)
 				continue
 			}
 		}

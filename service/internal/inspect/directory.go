@@ -178,9 +178,13 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 			"shows for each entry", formatTime(r.before.time))
 	}
 	progress := r.beginReplay(d.Count(p.start.Last.Index+1, last))
+	check := p.checkInPlaceOfSnapshot(d, last)
 	return p, d.Entries(p.start.Last.Index+1, last, func(e *raft.Entry) error {
 		progress.done.Add(1)
 		_, err := p.apply(e)
+		if err == nil {
+			err = check(e)
+		}
 		if err == nil && bridge.MachineOf(p.machine).Ended() {
 			err = fmt.Errorf("entry %d deletes the group", e.Index)
 		}
