@@ -76,6 +76,7 @@ func TestChaosNamesCommandsThatDoNotEnd(t *testing.T) {
 	stuck := func() fsm.StateMachine { return &waiting{tally: *newTally().(*tally)} }
 	message := failure(t, stuck, func(g *rafttest.Group) {
 		apply(g, "ann")
+		g.SameState() // the followers have returned from Apply
 		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
 			g.Machine(id).(*waiting).node = g.Node(id)
 		}
