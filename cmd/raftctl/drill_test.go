@@ -298,7 +298,7 @@ func (g *processes) spawn(id string) {
 	}
 	program := "plain"
 	if g.autopilot || g.onService {
-		program, args = "kv", slices.Insert(args, 0, "member")
+		program, args = "kv", slices.Insert(args, 0, "member", "--plain-http")
 	}
 	g.run(id, exec.Command(filepath.Join(g.bin, program), args...))
 }

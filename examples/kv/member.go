@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
@@ -50,8 +51,15 @@ func configure(args []string) (_ *service.Config, err error) {
 	flags.Var(flags.Lookup("hold-version").Value, "version", "the same as --hold-version")
 	flags.Lookup("addr").Usage = "`host:port` for other members (default as in --peers)"
 	peers := flags.String("peers", "", "instead of --seeds: the first members, `id=host:port,...`")
-	bootstrap := flags.Bool("bootstrap", false, "bootstrap a group if --dir is empty: only for the first start with --peers; "+
-		"with seeds, run raftctl bootstrap once instead")
+	flags.BoolFunc("bootstrap", "bootstrap a group if --dir is empty: only for the first start with --peers; "+
+		"with seeds, run raftctl bootstrap once instead", func(value string) error {
+		c.Node.Bootstrap = node.BootstrapNever
+		allowed, err := strconv.ParseBool(value)
+		if allowed {
+			c.Node.Bootstrap = node.BootstrapIfEmpty
+		}
+		return err
+	})
 	flags.IntVar(&c.Autopilot.Expect, "expect", 3, "with seeds: `number` of the first voters")
 	// Clear the default, which lets any machine join, so that the user must say with --admit who may join.
 	c.Autopilot.Admit = nil
@@ -63,10 +71,7 @@ func configure(args []string) (_ *service.Config, err error) {
 		})
 	_ = flags.Parse(args)
 
-	switch {
-	case *bootstrap:
-		c.Node.Bootstrap = node.BootstrapIfEmpty
-	case *peers == "":
+	if *peers == "" && c.Node.Bootstrap == node.BootstrapDefault {
 		c.Node.Bootstrap = node.BootstrapNever // wait to be added, instead of becoming a group of one
 	}
 	c.Node.Peers, err = raft.ParsePeers(*peers)
