@@ -25,6 +25,8 @@ type memoryUse struct {
 	charged [budgetKinds]int64
 	// isExhausted is the drawn state of the budget, in a run without Config.HostMemory.
 	isExhausted bool
+	// lastRoom is what the other members had left of the budget for unwritten entries, when this one last looked.
+	lastRoom int64
 
 	// The remaining fields belong to the checker, which does not trust the charges.
 	unapplied []appliedBatch
@@ -108,7 +110,17 @@ func (m *member) limitMemory() {
 	m.memory.diskWasOverdrawn = unwritten > m.host.s.memory
 	m.memory.unwritten = slices.DeleteFunc(m.memory.unwritten, func(b unwrittenBatch) bool { return b.seq <= m.in.Written })
 	m.memory.wasOverdrawn = total > m.host.s.memory
-	m.machine.LimitMemory(m.in.Messages)
+	m.setLimits(m.in.Messages)
+}
+
+// setLimits lets the member look at its budgets. Room that has appeared is an input for a leader, whose commands may wait for it.
+func (m *member) setLimits(received []raft.Message) {
+	room := budget{m, unwrittenBudget}.Free() + m.memory.charged[unwrittenBudget]
+	if room > m.memory.lastRoom && m.Status.Role == core.Leader && m.Status.PendingBytes > 0 {
+		m.inputs++
+	}
+	m.memory.lastRoom = room
+	m.machine.LimitMemory(received)
 }
 
 // freeMemory runs after each turn on a host. It randomly frees the member's buffers, as a Host does when a member is idle.
@@ -124,7 +136,7 @@ func (m *member) freeMemory() {
 	} else if drawn >= 1 && drawn <= 4 {
 		m.memory.isExhausted = drawn == 1
 		m.machine.ChargeMemory(decide.NoReader)
-		m.machine.LimitMemory(nil)
+		m.setLimits(nil)
 	}
 }
 

@@ -216,6 +216,18 @@ func TestScenarioRefusalInALeadersLastTurn(t *testing.T) {
 	report(t, Run(Config{Seed: 1756970378106899, Script: (*Cluster).hosts, Finish: secondOpinion}).Failure)
 }
 
+// A batch is lost behind one that the leader refuses for a transfer, and is sent again before the transfer fails.
+func TestScenarioLostBatchBehindARefusedOne(t *testing.T) {
+	slow.Test(t)
+	report(t, Run(Config{Seed: 1757046576693214, OneGroup: true}).Failure)
+}
+
+// A message of an earlier term starts the turn in which a leader finds room for a command that has waited for the disk.
+func TestScenarioBudgetGrowsAsAStaleMessageArrives(t *testing.T) {
+	slow.Test(t)
+	report(t, Run(Config{Seed: 1757046576692318, Script: (*Cluster).hosts, Finish: secondOpinion}).Failure)
+}
+
 // In these seeds, a transfer is under way when a check is to begin.
 func TestScenarioChecksWaitForATransfer(t *testing.T) {
 	slow.Test(t)
