@@ -141,6 +141,26 @@ func TestNoBatchOvertakesARefusedOneWhenATransferFails(t *testing.T) {
 	f.requireAllPlaced(2)
 }
 
+func TestNoLostBatchOvertakesARefusedOneWhenATransferFails(t *testing.T) {
+	c := newClusterOf(t, pipelined, "a", "b", "c")
+	a, f := c.elect("a"), c.member("c")
+	c.member("b").crash()
+	a.startAutoTransfer("b")
+	c.lose = func(m *raft.Message) bool {
+		b, ok := m.Body.(*message.Propose)
+		return ok && b.Unanswered > 0
+	}
+	f.order("1", "2")
+	c.settle()
+	a.callOffTransfer()
+
+	c.lose = nil
+	c.pass(5 * testHeartbeat)
+
+	require.Equal(t, []string{"1", "2"}, f.commands())
+	f.requireAllPlaced(2)
+}
+
 func TestFollowerGivesUpOnAnOldLeaderThatCannotAnswer(t *testing.T) {
 	for name, giveUp := range map[string]func(*cluster){
 		"broken connection": func(c *cluster) { c.breakFrom("a"); c.settle() },

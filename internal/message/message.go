@@ -243,7 +243,8 @@ type Propose struct {
 	Seq      uint64
 	Commands []Command
 	// Unanswered is the number of earlier Propose messages for which the follower still awaits a reply. To keep
-	// commands in order, the leader must append those first.
+	// commands in order, the leader must append those first. After a refusal for a transfer, the count begins at the
+	// refused message, until all that were sent behind it are answered.
 	Unanswered uint32
 	// Retrying is how many commands at the end of Commands may be refused with [RefusedOverloaded].
 	Retrying uint32

@@ -33,6 +33,9 @@ type Sender struct {
 
 	// draining is set from a refusal for a transfer until no batch is in flight. No new batch is sent meanwhile.
 	draining bool
+	// drained counts the batches that were answered during the draining, the refused one included. They still count as unanswered
+	// in a message, so that the leader also refuses a batch that was lost behind them, and is sent again.
+	drained uint32
 	// refused holds the ordered commands that return to the queue after the draining. They count as queuedBytes.
 	refused []Queued
 	// retryAt is the earliest time at which those commands are sent again.
@@ -201,7 +204,7 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Propose {
 	b := &s.sent[i]
 	b.asked = commands == nil
-	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: uint32(i), Commands: commands,
+	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: s.drained + uint32(i), Commands: commands,
 		Retrying: min(b.retrying, uint32(len(commands))), Ordered: b.ordered && commands != nil}
 }
 
@@ -264,12 +267,17 @@ func (s *Sender) settle(l *Link, report func(Outcome)) {
 			}
 			report(Outcome{ID: c.id, At: b.reply.At[i], Err: b.reply.Refused[i].Err()})
 		}
+		if s.draining {
+			s.drained++
+		}
 		s.sentBytes -= b.bytes
 		s.roundTrip, s.repeatAt = l.Now-b.sentAt, l.OverdueAt
 	}
 	s.sent = slices.Delete(s.sent, 0, done)
 	s.lossy = s.lossy || done == 0
-	s.draining = s.draining && len(s.sent) > 0
+	if len(s.sent) == 0 {
+		s.draining, s.drained = false, 0
+	}
 	if len(s.sent) == 0 && len(s.refused) > 0 {
 		s.queue, s.refused, s.retryAt = append(s.refused, s.queue...), nil, l.Now+l.RetryPause
 	}
