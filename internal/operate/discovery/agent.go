@@ -73,6 +73,8 @@ type Member struct {
 	// NeedsLeader is true if this process can't work without reaching the leader. It then requests a leadership
 	// transfer when the leader is unreachable; see handover.go.
 	NeedsLeader bool
+	// Held is true while the group's side effects are paused, as in a copy that was imported with --hold.
+	Held bool
 }
 
 // Agent runs the discovery protocol for one machine. It is not safe for concurrent use.
@@ -175,6 +177,9 @@ func (a *Agent) Waiting() string {
 			"machine, or start it with another id and an empty directory"
 	case a.member.Configuration.Index == 0:
 		return "this machine asks to join, and waits for a leader to add it"
+	case a.member.Leader.ID == "" && a.member.Held && len(a.seeds) == 0:
+		return "this member is held and is no seed, so it may be a copy, and asks only its stored peers for the leader. " +
+			"If it belongs to the real group, add its address to its seeds"
 	case a.member.Leader.ID == "":
 		return "this machine asks the seeds for the leader"
 	}
@@ -219,7 +224,7 @@ func (a *Agent) learn(told *Record) error {
 	case told.Exists && !r.Exists:
 		return a.save(Record{
 			ID: r.ID, Dir: r.Dir, Exists: true, Origin: cmp.Or(r.Origin, told.Origin), Joined: r.Joined,
-			Seedless: a.member != nil && !r.settled(),
+			Seedless: a.member != nil && !r.settled(), SeedTerms: a.o.Terms,
 		})
 	case len(told.Chosen) > 0 && !r.settled():
 		first := message.WithOrigin(raft.Configuration{Voters: peersOf(told.Chosen)})
@@ -234,7 +239,7 @@ func (a *Agent) learn(told *Record) error {
 
 func (a *Agent) card() Card {
 	c := Card{Record: a.recordWithIdentity(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
-	c.Dead = a.departures
+	c.Dead, c.Seedless = a.departures, a.isSeedless()
 	c.Witness = a.o.Self.Priority == raft.Witness
 	c.Ordered = a.ordered && !c.settled()
 	if a.o.Manual && !c.Ordered {
@@ -278,6 +283,11 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > callerExpiryRounds })
 	maps.DeleteFunc(a.leaveRequests, func(_ raft.PeerID, round int) bool { return a.round-round > callerExpiryRounds })
 	a.seeds = seeds
+	if a.member != nil && a.member.Held && !slices.Contains(seeds, a.o.Self.Addr) {
+		// This may be a copy that has inherited the seeds of the real group. The rule of seedless.go is not enough, because a
+		// directory of an earlier release does not show an import.
+		a.seeds = nil
+	}
 	to := a.recipients()
 	a.extraAddrs = nil
 	c := a.card()

@@ -409,3 +409,45 @@ func TestSeedBootstrapsOnlyOnceASeedlessGroupIsSilent(t *testing.T) {
 	}
 	require.True(t, round())
 }
+
+func TestHeldMemberContactsSeedsOnlyIfItIsOne(t *testing.T) {
+	voters := raft.Configuration{Index: 5, Voters: []raft.Peer{{ID: "a", Addr: "a:1"}, {ID: "b", Addr: "b:1"}}}
+	contacts := func(m Member, seeds ...string) (*Agent, []string) {
+		a := agent(t, Record{ID: "a", Dir: 1}, nil)
+		require.NoError(t, a.Observe(m))
+		_, to := a.Begin(seeds)
+		return a, to
+	}
+	_, to := contacts(Member{Configuration: voters}, "s:1")
+	require.Contains(t, to, "s:1")
+	_, to = contacts(Member{Configuration: voters, Held: true}, "s:1", "a:1")
+	require.Contains(t, to, "s:1")
+
+	a, to := contacts(Member{Configuration: voters, Held: true}, "s:1")
+	require.Equal(t, []string{"a:1", "b:1"}, to)
+	require.Contains(t, a.Waiting(), "add its address to its seeds")
+}
+
+func TestOtherSeedsMakeAGroupSeedlessAgain(t *testing.T) {
+	var saved Record
+	// isSeedless restarts a group of one, and returns what it says in its first two rounds.
+	isSeedless := func(terms uint32, seeds ...string) (rounds [2]bool) {
+		self := raft.Peer{ID: "a", Addr: "a:1"}
+		a, err := New(Options{Self: self, Terms: terms, Save: func(r Record) error { saved = r; return nil }}, saved)
+		require.NoError(t, err)
+		require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Index: 5, Voters: []raft.Peer{self}}}))
+		for i := range rounds {
+			card, _ := a.Begin(seeds)
+			rounds[i] = card.Seedless
+			_, err = a.End(nil)
+			require.NoError(t, err)
+		}
+		return rounds
+	}
+	require.Zero(t, isSeedless(1, "a:1"))
+	require.Equal(t, [2]bool{true, true}, isSeedless(2, "s:1"))
+	require.Zero(t, isSeedless(3, "a:1", "s:1"))
+
+	saved.SeedTerms = 0 // as release 15 writes it
+	require.Zero(t, isSeedless(2, "s:1"))
+}

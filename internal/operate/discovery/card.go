@@ -69,6 +69,8 @@ type Record struct {
 	// Seedless is true if the member's log predates the autopilot, as after an import, and no seed is known to have been a
 	// member of its group. See seedless.go.
 	Seedless bool `json:"seedless,omitempty"`
+	// SeedTerms is the Options.Terms for which Seedless was decided, or 0 if that is unknown.
+	SeedTerms uint32 `json:"seed_terms,omitempty"`
 
 	// Joined shows that this machine was once a member, which lets a leader tell a removed machine from a new one. See
 	// removal.go.

@@ -14,23 +14,37 @@ import (
 // real one, imported on other machines after a disaster. An empty seed can't tell, so it neither joins that group nor
 // bootstraps another beside it. It waits for the operator, or for a seed that has data.
 
-// noteSeed clears Record.Seedless for good, once a seed is known to belong to this machine's group. replies are keyed by the
+// isSeedless reports whether this machine's group is seedless. What other seeds have done for it does not count, because a copy
+// may first run as its own seed, and be restarted with the real ones.
+func (a *Agent) isSeedless() bool {
+	return a.record.mayBeSeedless(a.o.Terms) && !a.listsSeed()
+}
+
+func (r *Record) mayBeSeedless(terms uint32) bool {
+	return r.Seedless || (r.SeedTerms != 0 && r.SeedTerms != terms)
+}
+
+func (a *Agent) listsSeed() bool {
+	isSeed := func(p raft.Peer) bool { return slices.Contains(a.seeds, p.Addr) }
+	return a.member != nil && slices.ContainsFunc(a.member.Configuration.Members(), isSeed)
+}
+
+// noteSeed clears Record.Seedless for the present seeds, once a seed is known to belong to this machine's group. replies are keyed by the
 // address that was dialed, because a seed's address may be an alias of the one in the configuration.
 func (a *Agent) noteSeed(replies map[string]Card) error {
 	r := a.record
-	if !r.Seedless || a.member == nil {
+	if !r.mayBeSeedless(a.o.Terms) || a.member == nil {
 		return nil
 	}
-	isSeed := func(p raft.Peer) bool { return slices.Contains(a.seeds, p.Addr) }
-	hasSeed := slices.ContainsFunc(a.member.Configuration.Members(), isSeed)
+	hasSeed := a.listsSeed()
 	for addr, c := range replies {
 		isFellow := c.Exists && c.Origin == r.Origin
-		hasSeed = hasSeed || (isFellow && (!c.Seedless || slices.Contains(a.seeds, addr)))
+		hasSeed = hasSeed || (isFellow && ((!c.Seedless && c.Terms == a.o.Terms) || slices.Contains(a.seeds, addr)))
 	}
 	if !hasSeed {
 		return nil
 	}
-	r.Seedless = false
+	r.Seedless, r.SeedTerms = false, a.o.Terms
 	return a.save(r)
 }
 
