@@ -231,3 +231,23 @@ func TestMemberOfTheWrongKindIsNoSpare(t *testing.T) {
 	require.Equal(t, Verdict{Leads: true, CanCommit: true,
 		Problems: []Finding{{"b", WrongKind, "it runs as a witness"}}}, Judge(f))
 }
+
+func TestVoterThatStaysOutIsNoSpare(t *testing.T) {
+	f := leaderOf("abc")
+	require.Equal(t, 1, Judge(f).Spare)
+
+	f.Status.Peers[1].Contradicts = true
+
+	v := Judge(f)
+	require.Zero(t, v.Spare)
+	require.False(t, v.Healthy("c"))
+}
+
+func TestVoterMayHaveMissedARecoveryInsteadOfLosingItsLog(t *testing.T) {
+	f := leaderOf("abc")
+	f.Status.Peers[1].NoVote = true
+	require.Contains(t, Judge(f).Problems[0].Text, "it has lost its log, and has no vote")
+
+	f.Status.Configuration.Recovery = raft.LogID{Term: 9, Index: 5}
+	require.Contains(t, Judge(f).Problems[0].Text, "it has lost its log or missed the recovery")
+}

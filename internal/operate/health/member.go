@@ -32,6 +32,15 @@ func WhyRecoveryRefused(s *core.Status) string {
 		"directory and start it, or recover this member again without it", s.RefusingRecovery)
 }
 
+// OrMissedRecovery completes the statement that voters have lost their logs. A forced recovery also takes the vote from the
+// survivors that miss its election, and an operator must not empty those.
+func OrMissedRecovery(s *core.Status) string {
+	if s.Configuration.Recovery.Term == 0 {
+		return ""
+	}
+	return " or missed the recovery"
+}
+
 // judgeSelf finds the problems that a member sees in itself, in any role.
 func (j *judge) judgeSelf() {
 	s := j.Status
@@ -73,7 +82,7 @@ func (j *judge) judgeSelf() {
 	// only while there is no leader to do so.
 	add(slices.Contains(s.NoVote, j.ID) || (len(s.NoVote) > 0 && s.Leader == ""), NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
-			"log: %s", s.NoVote)
+			"log%s: %s", OrMissedRecovery(s), s.NoVote)
 	add(len(s.MismatchedPeers) > 0, Mismatched, "in another group of the same name, because an address leads to another deployment, one side "+
 		"was bootstrapped again, imported, or started with other first peers, Options.FirstIndex or Options.Origin, or the two differ in their backup or in --hold: %s", s.MismatchedPeers)
 	add(j.ListenerError != nil, NoListener,
@@ -156,6 +165,7 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bool {
 	if p.Contradicts {
 		j.problem(p.ID, Mismatched, "it has committed entries that the leader lacks, %s", keepDirectory)
+		j.confirm(p.ID, false)
 		return false
 	}
 	before := len(j.Problems)
@@ -191,7 +201,7 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 		j.problem(p.ID, Unreachable, "the leader can't reach it: %v", err)
 	}
 	if p.NoVote {
-		j.problem(p.ID, NoVote, "it has lost its log, and has no vote until it is up to date")
+		j.problem(p.ID, NoVote, "it has lost its log%s, and has no vote until it is up to date", OrMissedRecovery(j.Status))
 	}
 	return len(j.Problems) == before
 }
