@@ -109,6 +109,7 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // recoveries, their terms are random: read both with "raftctl dir log".
 // A new voter with a longer log refuses the recovery, and the health of the recovered member says so. If that voter starts
 // only after the election, the group continues without its commands. It then stays out until you empty its directory.
+// But if its last entry has no higher index than the log that was recovered last, the leader's snapshot can replace them.
 //
 // If you recover each survivor with the same voters, as with the peers.json of hashicorp/raft, the longest log of those that run
 // wins. A majority of the voters waits four election timeouts for the others, so start the longest log first. Once the group has
