@@ -183,7 +183,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 	c.appendBatch(&r)
 	c.waiting.overtaken = len(c.waiting.proposals) > 0
 	if queued != nil && queued.left > 0 {
-		return &message.ProposeReply{Sender: b.Sender, Seq: b.Seq}
+		return &message.ProposeReply{Sender: b.Sender, Seq: b.Seq, Refused: reply.Refused}
 	}
 	c.send(from, reply)
 	return reply

@@ -161,6 +161,47 @@ func TestNoLostBatchOvertakesARefusedOneWhenATransferFails(t *testing.T) {
 	f.requireAllPlaced(2)
 }
 
+func TestNoBatchOvertakesARefusedCommandWhoseBatchAwaitsItsTrial(t *testing.T) {
+	c, a, f := newTryingCluster(t)
+	// The target lags by one entry, so the transfer sends no TimeoutNow.
+	c.lose = only[*message.AppendEntries]
+	a.propose("0")
+	a.judge()
+	// The first batch has two commands. The second of them does not fit, and starts the transfer.
+	a.Room(c.now, lowBytes+400)
+	f.o.Replication.BatchBytes = 1000
+	var late []raft.Message
+	c.lose = func(m *raft.Message) bool {
+		if b, ok := m.Body.(*message.Propose); ok && len(b.Commands) == 1 {
+			late = append(late, *m)
+			return true
+		}
+		return only[*message.AppendEntries](m)
+	}
+	commands := []string{"1", strings.Repeat("2", 600), strings.Repeat("3", 1000)}
+	var proposals []Proposal
+	for i, data := range commands {
+		proposals = append(proposals, Proposal{ID: uint64(101 + i), Data: []byte(data), WaitForRoom: true, Ordered: true})
+	}
+	f.Propose(c.now, proposals)
+	f.pump()
+	c.settle()
+	a.Room(c.now, 1<<30)
+	a.callOffTransfer()
+
+	c.lose, c.inFlight = nil, append(late, c.inFlight...)
+	c.settle()
+	for range 8 {
+		if len(a.trials) > 0 {
+			a.judge()
+		}
+		c.pass(testHeartbeat)
+	}
+
+	f.requireAllPlaced(3)
+	require.Equal(t, commands, f.commands()[1:])
+}
+
 func TestFollowerGivesUpOnAnOldLeaderThatCannotAnswer(t *testing.T) {
 	for name, giveUp := range map[string]func(*cluster){
 		"broken connection": func(c *cluster) { c.breakFrom("a"); c.settle() },

@@ -20,6 +20,10 @@ type keptReply struct {
 
 func keepReply(r *message.ProposeReply) keptReply {
 	k := keptReply{Sender: r.Sender, Seq: r.Seq, commands: len(r.At)}
+	if len(r.At) == 0 { // the results come later, but a refusal must already stop the batches behind this one
+		k.refused = r.Refused
+		return k
+	}
 	if i := slices.Index(r.Refused, message.RefusedNot); i >= 0 {
 		k.first = r.At[i]
 	}
