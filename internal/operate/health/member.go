@@ -165,7 +165,7 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bool {
 	if p.Contradicts {
 		j.problem(p.ID, Mismatched, "it has committed entries that the leader lacks, %s", keepDirectory)
-		j.confirm(p.ID, false)
+		j.problem(p.ID, NoVote, "it does not follow the leader, so it counts toward no majority")
 		return false
 	}
 	before := len(j.Problems)
