@@ -115,7 +115,10 @@ func (m *member) limitMemory() {
 
 // setLimits lets the member look at its budgets. Room that has appeared is an input for a leader, whose commands may wait for it.
 func (m *member) setLimits(received []raft.Message) {
-	room := budget{m, unwrittenBudget}.Free() + m.memory.charged[unwrittenBudget]
+	room := budget{m, unwrittenBudget}.Free()
+	if m.hasBudget() {
+		room += m.memory.charged[unwrittenBudget]
+	}
 	if room > m.memory.lastRoom && m.Status.Role == core.Leader && m.Status.PendingBytes > 0 {
 		m.inputs++
 	}
