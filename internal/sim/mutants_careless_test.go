@@ -79,7 +79,7 @@ var carelessDefects = []carelessDefect{
 		{"Held() bool { return s.data.held.Load() }", "Held() bool { return false }"}}},
 		[]string{"service"}, "copy-of-backup", "acted"},
 	{mutant{"careless: an empty seed joins a copy that has the real seeds", "internal/operate/discovery/agent.go", [][2]string{
-		{"if c.Seedless {", "if false {"}, {"a.member != nil && a.member.Held && !slices", "false && !slices"}}},
+		{"if c.Seedless {", "if false {"}, {"if a.mayBeHeldCopy() {", "if false {"}}},
 		[]string{"service"}, "copy-of-backup", "wrong"},
 }
 

@@ -239,7 +239,8 @@ func (a *Agent) learn(told *Record) error {
 
 func (a *Agent) card() Card {
 	c := Card{Record: a.recordWithIdentity(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
-	c.Dead, c.Seedless = a.departures, a.isSeedless()
+	c.Dead = a.departures
+	c.Seedless = a.isSeedless()
 	c.Witness = a.o.Self.Priority == raft.Witness
 	c.Ordered = a.ordered && !c.settled()
 	if a.o.Manual && !c.Ordered {
@@ -283,9 +284,7 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > callerExpiryRounds })
 	maps.DeleteFunc(a.leaveRequests, func(_ raft.PeerID, round int) bool { return a.round-round > callerExpiryRounds })
 	a.seeds = seeds
-	if a.member != nil && a.member.Held && !slices.Contains(seeds, a.o.Self.Addr) {
-		// This may be a copy that has inherited the seeds of the real group. The rule of seedless.go is not enough, because a
-		// directory of an earlier release does not show an import.
+	if a.mayBeHeldCopy() {
 		a.seeds = nil
 	}
 	to := a.recipients()

@@ -3,6 +3,7 @@ package discovery
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -450,4 +451,20 @@ func TestOtherSeedsMakeAGroupSeedlessAgain(t *testing.T) {
 
 	saved.SeedTerms = 0 // as release 15 writes it
 	require.Zero(t, isSeedless(2, "s:1"))
+}
+
+// The manual holds the real group while it undoes a mistake. Its seeds may be aliases, and its members may move meanwhile.
+func TestHeldMemberContactsSeedsThatHaveBeenInItsGroup(t *testing.T) {
+	self := raft.Peer{ID: "a", Addr: "a:1"}
+	for name, c := range map[string]struct {
+		terms uint32
+		calls bool
+	}{"the same seeds": {1, true}, "other seeds": {2, false}, "a record of release 15": {0, false}} {
+		a, err := New(Options{Self: self, Terms: 1, Save: func(Record) error { return nil }},
+			Record{ID: "a", Dir: 1, Exists: true, SeedTerms: c.terms})
+		require.NoError(t, err)
+		require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Index: 5, Voters: []raft.Peer{self}}, Held: true}))
+		_, to := a.Begin([]string{"s:1"})
+		require.Equal(t, c.calls, slices.Contains(to, "s:1"), name)
+	}
 }

@@ -17,11 +17,17 @@ import (
 // isSeedless reports whether this machine's group is seedless. What other seeds have done for it does not count, because a copy
 // may first run as its own seed, and be restarted with the real ones.
 func (a *Agent) isSeedless() bool {
-	return a.record.mayBeSeedless(a.o.Terms) && !a.listsSeed()
+	r := &a.record
+	return (r.Seedless || (r.SeedTerms != 0 && r.SeedTerms != a.o.Terms)) && !a.listsSeed()
 }
 
-func (r *Record) mayBeSeedless(terms uint32) bool {
-	return r.Seedless || (r.SeedTerms != 0 && r.SeedTerms != terms)
+// hadSeed reports whether the record proves that one of the present seeds has belonged to the group.
+func (a *Agent) hadSeed() bool { return !a.record.Seedless && a.record.SeedTerms == a.o.Terms }
+
+// mayBeHeldCopy reports whether this machine must not call its seeds at all. Saying that it is seedless is not enough for release 15,
+// whose seeds ignore that, and whose records don't show an import.
+func (a *Agent) mayBeHeldCopy() bool {
+	return a.member != nil && a.member.Held && !a.hadSeed() && !a.listsSeed() && !slices.Contains(a.seeds, a.o.Self.Addr)
 }
 
 func (a *Agent) listsSeed() bool {
@@ -33,7 +39,7 @@ func (a *Agent) listsSeed() bool {
 // address that was dialed, because a seed's address may be an alias of the one in the configuration.
 func (a *Agent) noteSeed(replies map[string]Card) error {
 	r := a.record
-	if !r.mayBeSeedless(a.o.Terms) || a.member == nil {
+	if a.hadSeed() || !r.Exists || a.member == nil {
 		return nil
 	}
 	hasSeed := a.listsSeed()
