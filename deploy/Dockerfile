@@ -1,6 +1,6 @@
 # Builds a program of package service, and the raftctl of the same version of the library.
 # From the root of your module: docker build -f deploy/Dockerfile --build-arg MAIN=./cmd/queue -t queue:1 .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 ARG MAIN=.
 WORKDIR /src
 COPY go.mod go.sum ./

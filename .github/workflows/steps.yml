@@ -44,7 +44,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true # govulncheck also judges the standard library
           cache: false # all jobs would share the cache of the first to finish, which builds next to nothing
       # As root, a step installs the programs that its tests need, and the tests can mount file systems.

@@ -30,7 +30,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           cache-dependency-path: '**/go.sum'
       # The tests sync real files, which can take much longer than on Linux.
       - run: go test -short -run . -timeout 40m ./...

@@ -1,4 +1,4 @@
-//go:build go1.26
+//go:build go1.27
 
 // Package raft runs programs that were written for github.com/hashicorp/raft on jraft. Either
 // change the import, and keep the rest:

@@ -161,6 +161,6 @@ func text(t *testing.T, e ast.Expr) string {
 // module. A build constraint sets the version of a file.
 func TestFilesNameTheirLanguageVersion(t *testing.T) {
 	for _, name := range sourcesOf(t, ".") {
-		require.True(t, bytes.HasPrefix(read(t, name), []byte("//go:build go1.26")), name)
+		require.True(t, bytes.HasPrefix(read(t, name), []byte("//go:build go1.27")), name)
 	}
 }

@@ -1,4 +1,4 @@
-//go:build go1.26 && (!hashicorpmetrics || armonmetrics)
+//go:build go1.27 && (!hashicorpmetrics || armonmetrics)
 
 package raft
 

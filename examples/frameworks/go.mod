@@ -1,18 +1,18 @@
 module github.com/jraft-go/jraft/examples/frameworks
 
-go 1.26.0
+go 1.27.0
 
 require (
 	connectrpc.com/connect v1.21.1
-	github.com/danielgtaylor/huma/v2 v2.40.0
+	github.com/danielgtaylor/huma/v2 v2.42.0
 	github.com/jraft-go/jraft v0.0.0-20270105212634-45660f0491f1
 	google.golang.org/protobuf v1.36.12
 )
 
 require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
-	golang.org/x/sys v0.49.0 // indirect
-	golang.org/x/text v0.43.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 	golang.org/x/time v0.16.0 // indirect
 )
 

@@ -1,6 +1,6 @@
 # From the root of the module: docker build -t kv:1 -f examples/kv/Dockerfile .
 # In a copy that is a module of its own: docker build -t kv:1 .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

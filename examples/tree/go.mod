@@ -1,6 +1,6 @@
 module github.com/jraft-go/jraft/examples/tree
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/jraft-go/jraft v0.0.0-20270105212634-45660f0491f1
@@ -9,7 +9,7 @@ require (
 
 require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
-	golang.org/x/sys v0.48.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/time v0.16.0 // indirect
 )
 

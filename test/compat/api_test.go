@@ -80,7 +80,7 @@ func TestLongAPIFindsBreaks(t *testing.T) {
 	version := func(public, internal string) string {
 		dir := t.TempDir()
 		require.NoError(t, os.CopyFS(dir, fstest.MapFS{
-			"go.mod":          {Data: []byte("module example.org/m\ngo 1.26.0\n")},
+			"go.mod":          {Data: []byte("module example.org/m\ngo 1.27.0\n")},
 			"p/p.go":          {Data: []byte("package p\n" + public)},
 			"cmd/main.go":     {Data: []byte("package main\nfunc main() {}\n" + internal)},
 			"internal/q/q.go": {Data: []byte("package q\n" + internal)},

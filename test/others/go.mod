@@ -1,6 +1,6 @@
 module github.com/jraft-go/jraft/test/others
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/cockroachdb/datadriven v1.0.3
@@ -12,8 +12,8 @@ require (
 require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
 	github.com/pmezard/go-difflib v1.0.0 // indirect
-	go.yaml.in/yaml/v3 v3.0.5 // indirect
-	golang.org/x/sys v0.48.0 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 

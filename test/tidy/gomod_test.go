@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	goLine        = regexp.MustCompile(`(?m)^go 1\.26\.0$`)
+	goLine        = regexp.MustCompile(`(?m)^go 1\.27\.0$`)
 	toolchainLine = regexp.MustCompile(`(?m)^toolchain `)
 )
 
@@ -19,7 +19,7 @@ func goVersion(t *tree) []string {
 			continue
 		}
 		if !goLine.MatchString(t.texts[p]) {
-			out = append(out, p+": the go line must be: go 1.26.0")
+			out = append(out, p+": the go line must be: go 1.27.0")
 		}
 		if toolchainLine.MatchString(t.texts[p]) {
 			out = append(out, p+": delete the toolchain line; it would force a download on users")
@@ -30,9 +30,9 @@ func goVersion(t *tree) []string {
 
 func TestGoVersion(t *testing.T) {
 	enforce(t, goVersion,
-		files{"go.mod": "module x\n\ngo 1.26.0\n", "y/go.mod": "module y\n\ngo 1.26.0\n"},
-		files{"go.mod": "module x\n\ngo 1.26\n"},
-		files{"y/go.mod": "module x\n\ngo 1.26.1\n"},
-		files{"y/go.mod": "module x\n\ngo 1.26.0\n\ntoolchain go1.26.8\n"},
+		files{"go.mod": "module x\n\ngo 1.27.0\n", "y/go.mod": "module y\n\ngo 1.27.0\n"},
+		files{"go.mod": "module x\n\ngo 1.27\n"},
+		files{"y/go.mod": "module x\n\ngo 1.27.1\n"},
+		files{"y/go.mod": "module x\n\ngo 1.27.0\n\ntoolchain go1.27.8\n"},
 	)
 }

@@ -10,7 +10,7 @@ import (
 func TestMistakesOfOnePlatformAreFound(t *testing.T) {
 	dir := t.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{
-		"go.mod":           {Data: []byte("module example.org/m\ngo 1.26.0\n")},
+		"go.mod":           {Data: []byte("module example.org/m\ngo 1.27.0\n")},
 		"size.go":          {Data: []byte("package m\nfunc size() int { return 1 << 40 }")},
 		"kill.go":          {Data: []byte("package m\nimport \"syscall\"\nvar _ = syscall.Kill")},
 		"m_darwin_test.go": {Data: []byte("package m\nfunc _() { missing() }")},

@@ -41,7 +41,7 @@ func scenarios(t *testing.T, layer string) map[string]string {
 		source := strings.Replace(string(must(os.ReadFile(name))), `hraft "`+theirPath+`"`, `hraft "`+upstreamPath+`"`, 1)
 		overlay[name] = filepath.Join(dir, filepath.Base(name))
 		// The constraint sets the language version, as it does in the layer's other files.
-		require.NoError(t, os.WriteFile(overlay[name], []byte("//go:build go1.26\n\n//line "+name+":1\n"+source), 0o600))
+		require.NoError(t, os.WriteFile(overlay[name], []byte("//go:build go1.27\n\n//line "+name+":1\n"+source), 0o600))
 	}
 	overlay[filepath.Join(layer, "core_test.go")] = "" // it imports an internal package of the library
 	return overlay
@@ -51,7 +51,7 @@ func scenarios(t *testing.T, layer string) map[string]string {
 func testReplaced(t *testing.T, layer string, overlay map[string]string, flags ...string) {
 	dir := t.TempDir()
 	module := fmt.Sprintf(`module program
-go 1.26.0
+go 1.27.0
 require %[1]s v1.7.3
 replace %[1]s => %[3]q
 replace %[2]s => %[1]s v1.7.3
