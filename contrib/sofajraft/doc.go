@@ -18,6 +18,6 @@
 //
 // Then add 10.0.0.4:8081 to the group, with the CliService of sofa-jraft.
 //
-// The members of sofa-jraft need jraft-core 1.3.14 or 1.4.0, and rpc-grpc-impl of the same version
+// The members of sofa-jraft need jraft-core 1.3.14, 1.4.0 or 1.4.1, and rpc-grpc-impl of the same version
 // on their class path. Those that use Bolt, the default, can't be reached.
 package sofajraft

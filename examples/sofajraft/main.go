@@ -3,7 +3,7 @@
 //	cd examples/sofajraft && go run .
 //
 // It starts two members in Java and one here, kills the leader, transfers leadership to Go and
-// back, and compares the states. It needs a JDK of version 11 or later and Maven, and says so if
+// back, and compares the states. It needs a JDK of version 25 or later and Maven, and says so if
 // they are missing. docs/MIGRATION.md explains how to move a group of your own.
 package main
 

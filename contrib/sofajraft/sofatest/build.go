@@ -18,7 +18,7 @@ import (
 var sources embed.FS
 
 // Version is the version of sofa-jraft, unless SOFAJRAFT_VERSION names another one.
-const Version = "1.4.0"
+const Version = "1.4.1"
 
 func version() string {
 	if v := os.Getenv("SOFAJRAFT_VERSION"); v != "" {
@@ -46,8 +46,7 @@ func Ready() error {
 func prepare() (string, error) {
 	for _, program := range []string{"java", "mvn"} {
 		if _, err := exec.LookPath(program); err != nil {
-			return "", fmt.Errorf("%w: there is no %s; install a JDK of version 11 or later and Maven, "+
-				"for instance with: apt-get install default-jdk-headless maven", ErrUnavailable, program)
+			return "", fmt.Errorf("%w: there is no %s; install a JDK of version 25 or later and Maven", ErrUnavailable, program)
 		}
 	}
 	cache, err := os.UserCacheDir()
