@@ -478,9 +478,7 @@ fuzz_module() {
         names=$(go test -list '^Fuzz' "$package" | grep '^Fuzz') || code=1
         for name in $names; do
             echo "$name"
-            # Go 1.26 sometimes reports the end of the time as a failure (go.dev/issue/75804). A failing input is saved, so
-            # it would also fail the second run.
-            fuzz "$package" "$name" || { grep -qx ' *context deadline exceeded' "$WORK/fuzzer" && fuzz "$package" "$name"; } || code=1
+            fuzz "$package" "$name" || code=1
             grep -v '^fuzz: elapsed' "$WORK/fuzzer"
         done
     done
