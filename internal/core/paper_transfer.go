@@ -73,6 +73,8 @@ func (c *Core) Transfer(now time.Duration, id uint64, to raft.PeerID) {
 	// Answer at once if the request was rejected, or if its target is this leader.
 	if err != nil || to == c.o.ID {
 		c.out.Transfers = append(c.out.Transfers, Transferred{ID: id, To: to, Err: err})
+	} else if t := &c.leading.transfer; c.isFutile(t) {
+		c.abortTransfer(c.peer(t.to)) // before the commands that wait are refused for it
 	}
 }
 
@@ -150,6 +152,8 @@ func (c *Core) isDown(p *follower) bool {
 	return c.longSilent(p) || p.support.absent || (p.brokenAt != 0 && p.brokenAt >= p.LastReply)
 }
 
+func (c *Core) isFutile(t *transfer) bool { return c.lacksSuccessor(t) || c.namesSilentTarget(t) }
+
 // namesSilentTarget reports whether a requested transfer is futile, because its caller has named a voter that is long silent.
 func (c *Core) namesSilentTarget(t *transfer) bool {
 	p := c.peer(t.to)
@@ -196,7 +200,7 @@ func (c *Core) advanceTransfer() {
 	t := &c.leading.transfer
 	c.chooseTarget(t)
 	p := c.peer(t.to)
-	if c.now >= t.until || (p == nil && t.to != "") || c.lacksSuccessor(t) || c.namesSilentTarget(t) {
+	if c.now >= t.until || (p == nil && t.to != "") || c.isFutile(t) {
 		c.abortTransfer(p)
 		return
 	}
