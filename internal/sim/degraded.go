@@ -20,7 +20,11 @@ func (c *Cluster) degraded() {
 	}
 	c.endFaults()
 	c.retire()
+	hasCalls := slices.ContainsFunc(c.members, func(m *member) bool { return len(m.deferredCalls) > 0 })
 	c.repair()
+	if hasCalls {
+		c.runUntil(c.now) // a call that has waited on a paused member may change who is a majority
+	}
 	healthy := c.majority(swarm.NewStream(c.Seed, 7005))
 	if len(healthy) == 0 {
 		return

@@ -62,7 +62,14 @@ func (c *Cluster) canLead(left func(*member) bool) bool {
 func (c *Cluster) upcoming() (list []*raft.Configuration) {
 	for _, m := range c.members {
 		list = append(list, c.history.Uncommitted(m.Member)...)
-		if k := m.Status.Changing; k != nil && m.up() {
+		if !m.up() {
+			continue
+		}
+		k := m.Status.Changing
+		if k == nil && m.inputs > 0 { // the member may have taken a request since its last output
+			k = m.machine.Status().Changing
+		}
+		if k != nil {
 			list = append(list, k)
 		}
 	}

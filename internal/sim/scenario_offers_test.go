@@ -228,6 +228,18 @@ func TestScenarioBudgetGrowsAsAStaleMessageArrives(t *testing.T) {
 	report(t, Run(Config{Seed: 1757046576692318, Script: (*Cluster).hosts, Finish: secondOpinion}).Failure)
 }
 
+// A command waits for the disk while a transfer to a silent voter is requested.
+func TestScenarioFutileTransferRefusesNoCommand(t *testing.T) {
+	slow.Test(t)
+	report(t, Run(Config{Seed: 1757229585449795, Script: (*Cluster).hosts, Finish: secondOpinion}).Failure)
+}
+
+// A leader takes the removal of a voter at the moment at which the healthy majority is chosen.
+func TestScenarioRemovalAsTheMajorityIsChosen(t *testing.T) {
+	slow.Test(t)
+	report(t, Run(Config{Seed: 1757229585450116, OneGroup: true}).Failure)
+}
+
 // In these seeds, a transfer is under way when a check is to begin.
 func TestScenarioChecksWaitForATransfer(t *testing.T) {
 	slow.Test(t)
