@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -121,12 +123,27 @@ func (o *backupOffer) await(ctx context.Context, member *remote.Client, r remote
 		return
 	}
 	context.AfterFunc(ctx, func() { response.Body.Close() })
-	b, err := backupfile.Open(response.Body)
+	b, err := backupfile.Open(causeReader{ctx, response.Body})
 	if err != nil {
 		o.refusal = cli.InContext(cli.Failed(fmt.Errorf("read the answer: %w", err), remote.CheckAddress))
 		return
 	}
 	o.backup = b
+}
+
+// causeReader fails with the cause of its context's end. A read that races with Close would report only a closed connection.
+type causeReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+// Read implements io.Reader.
+func (c causeReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	if err != nil && err != io.EOF {
+		err = cmp.Or(context.Cause(c.ctx), err)
+	}
+	return n, err
 }
 
 // findOffer returns the first offer whose backup has begun. Like [remote.Call], it waits for a member that is starting.
