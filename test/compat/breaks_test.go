@@ -51,6 +51,7 @@ var breaks = []string{
 	"./transport/transporttest.Message: removed",
 	"./transport/transporttest.ServerFunc: removed",
 	"./transport/transporttest.Until: removed",
+	`contrib/sofajraft ./sofatest.Version: value changed from "1.4.0" to "1.4.1"`,
 	"contrib/sofajraft github.com/jraft-go/jraft/transport.(*Registry).Broken, method set of *Transport: removed",
 }
 
