@@ -27,6 +27,8 @@ var recoveryScripted = []mutant{
 // coreTestMutants are defects that need a moment or a size that the simulator does not have. The tests of package core must find
 // them.
 var coreTestMutants = []mutant{
+	{"a slow command is replayed", "internal/core/trials.go", [][2]string{
+		{"if commit < t.slowUpTo {", "if false {"}}},
 	{"a batch overtakes a refused command whose batch awaits its trial", "internal/core/forwarding.go", [][2]string{
 		{"Seq: b.Seq, Refused: reply.Refused}", "Seq: b.Seq}"}}},
 	{"a lost batch overtakes one that was refused for a transfer", "internal/core/forward/sender.go", [][2]string{
@@ -53,7 +55,7 @@ var coreTestMutants = []mutant{
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "NoLostBatchOvertakes|AwaitsItsTrial|DivergedLeaderTriesNo|LateVotesElectNo|AbandonedRecovery|UncommittedRecovery|SecondRecoveryReplaces|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
+const coreTests = "SlowCommandIsNotReplayed|NoLostBatchOvertakes|AwaitsItsTrial|DivergedLeaderTriesNo|LateVotesElectNo|AbandonedRecovery|UncommittedRecovery|SecondRecoveryReplaces|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
 
 // nodeTestMutants are defects that depend on a member's files, transport, options or callers. The tests of package node must
 // find them.
