@@ -66,6 +66,19 @@ func TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed(t *testing.T) {
 		g.onDisk = true
 		require.Equal(t, 2, must(setNew.Do(t.Context(), g.restart("n1", node.BootstrapNever).Node, "milk")))
 	})
+	runSmallGroup(t, "a command panics in the replay", aloneOnDisk, func(t *testing.T, g *smallGroup) {
+		faulty := typed.New[tariff]()
+		typed.Command(faulty, "old", func(*tariff, raft.Entry, string) (int, error) { panic("a bug of the new release") })
+		typed.Command(faulty, "new", (*tariff).Set)
+		g.program = faulty.NewMachine
+		folder := g.prepareMoveToMemory("n1")
+
+		if g.tryRestart("n1", node.BootstrapNever) == nil {
+			<-g.members["n1"].Done()
+		}
+
+		require.DirExists(t, folder)
+	})
 	runSmallGroup(t, "the replay succeeds", onDisk, func(t *testing.T, g *smallGroup) {
 		folder := g.moveToMemory("n3")
 

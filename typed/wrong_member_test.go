@@ -134,6 +134,9 @@ func TestDivergedMemberEndsItsWatchesAndFeeds(t *testing.T) {
 			require.Len(t, watch, 1)
 			require.ErrorIs(t, <-watch, raft.ErrDiverged)
 			require.ErrorIs(t, <-feed, raft.ErrDiverged)
+			for _, err := range app.sum.Watch(ctx, odd, none{}, node.Mode(node.Stale)) {
+				require.ErrorIs(t, err, raft.ErrDiverged, "a new watch gives no first value")
+			}
 			_, err := app.sum.Do(ctx, odd, none{})
 			require.ErrorIs(t, err, raft.ErrDiverged)
 			_, err = app.pay.Do(ctx, odd, 1, typed.Key("payment"))
