@@ -113,7 +113,7 @@ func TestTempFSKeepsContentAcrossRenames(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, string(content))
 		require.NoError(t, files.Remove(name))
-		_, err = f.Size()
+		_, err = f.ReadAt(make([]byte, 1), 0)
 		require.ErrorIs(t, err, fs.ErrClosed, "the space is freed")
 	}
 	_, err = files.Open("new/a")
