@@ -19,6 +19,9 @@ import (
 // holdInChild runs the test again in a process that has parent as its temporary directory. That process calls create, and then
 // waits to be killed.
 func holdInChild(t *testing.T, parent string, create func() io.WriterAt) *launch.Process {
+	if testing.Short() {
+		t.Skip("the short tests also run in an emulator, where a program can't start itself")
+	}
 	const variable = "JRAFT_TEST_HOLD"
 	if os.Getenv(variable) != "" {
 		f := create()
