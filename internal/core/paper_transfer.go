@@ -73,8 +73,6 @@ func (c *Core) Transfer(now time.Duration, id uint64, to raft.PeerID) {
 	// Answer at once if the request was rejected, or if its target is this leader.
 	if err != nil || to == c.o.ID {
 		c.out.Transfers = append(c.out.Transfers, Transferred{ID: id, To: to, Err: err})
-	} else if t := &c.leading.transfer; c.isFutile(t) {
-		c.abortTransfer(c.peer(t.to)) // before the commands that wait are refused for it
 	}
 }
 
@@ -150,6 +148,14 @@ func (c *Core) longSilent(p *follower) bool {
 // isDown reports whether a peer is long silent, or its process has gone since its last reply.
 func (c *Core) isDown(p *follower) bool {
 	return c.longSilent(p) || p.support.absent || (p.brokenAt != 0 && p.brokenAt >= p.LastReply)
+}
+
+// endFutileTransfer runs before the commands that wait are refused for a transfer. It must not run at the request, because a leader
+// that was paused may not have read the target's messages yet.
+func (c *Core) endFutileTransfer() {
+	if c.transferring() && c.isFutile(&c.leading.transfer) {
+		c.abortTransfer(c.peer(c.leading.transfer.to))
+	}
 }
 
 func (c *Core) isFutile(t *transfer) bool { return c.lacksSuccessor(t) || c.namesSilentTarget(t) }
