@@ -240,6 +240,13 @@ func TestScenarioRemovalAsTheMajorityIsChosen(t *testing.T) {
 	report(t, Run(Config{Seed: 1757229585450116, OneGroup: true}).Failure)
 }
 
+// After all addresses have changed, an emptied voter takes its leader for another group's.
+func TestScenarioEmptiedVoterAfterAChangeOfAddresses(t *testing.T) {
+	slow.Test(t)
+	t.Skip("this seed fails I49, and the cause is not known yet")
+	report(t, Run(Config{Seed: 1757236726511221}).Failure)
+}
+
 // In these seeds, a transfer is under way when a check is to begin.
 func TestScenarioChecksWaitForATransfer(t *testing.T) {
 	slow.Test(t)
