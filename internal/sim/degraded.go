@@ -23,7 +23,7 @@ func (c *Cluster) degraded() {
 	hasCalls := slices.ContainsFunc(c.members, func(m *member) bool { return len(m.deferredCalls) > 0 })
 	c.repair()
 	if hasCalls {
-		c.runUntil(c.now) // a call that has waited on a paused member may change who is a majority
+		c.runUntil(c.now) // a resumed leader may start a membership change, which the majority must allow for
 	}
 	healthy := c.majority(swarm.NewStream(c.Seed, 7005))
 	if len(healthy) == 0 {

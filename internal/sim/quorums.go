@@ -66,7 +66,7 @@ func (c *Cluster) upcoming() (list []*raft.Configuration) {
 			continue
 		}
 		k := m.Status.Changing
-		if k == nil && m.inputs > 0 { // the member may have taken a request since its last output
+		if k == nil && m.inputs > 0 { // m.Status does not yet show a membership change that has just started
 			k = m.machine.Status().Changing
 		}
 		if k != nil {
