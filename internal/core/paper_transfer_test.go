@@ -375,6 +375,53 @@ func TestTransferToALongSilentVoterIsRefusedAtOnce(t *testing.T) {
 	require.NoError(t, a.hand("b").Err)
 }
 
+func TestFutileTransferRefusesNoCommandThatWaitsForTheDisk(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, f := c.elect("a"), c.member("c")
+	c.member("b").crash()
+	c.pass(SilentAfter * testElection)
+	c.limitUnwritten()
+	a.hold = true
+	a.propose(numbered("own", 5)...)
+	f.propose("forwarded")
+	c.settle()
+	require.Len(t, a.placed, 3)
+	require.Empty(t, f.placed)
+
+	r := a.hand("b")
+
+	require.ErrorIs(t, r.Err, raft.ErrCatchUp)
+	a.hold = false
+	c.pass(2 * testHeartbeat)
+	a.requireAllPlaced(5)
+	f.requireAllPlaced(1)
+}
+
+func TestPausedLeaderReadsItsMessagesBeforeItFindsATransferFutile(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	var unread []raft.Message
+	c.lose = func(m *raft.Message) bool {
+		if m.To == "a" {
+			unread = append(unread, *m)
+		}
+		return m.To == "a"
+	}
+	c.pass(testHeartbeat)
+	c.now += SilentAfter * testElection
+
+	a.Transfer(c.now, 1, "b")
+	for _, m := range unread {
+		a.Receive(c.now, m)
+	}
+	c.lose = nil
+	c.settle()
+
+	r, done := a.transferred(1)
+	require.True(t, done)
+	require.NoError(t, r.Err)
+}
+
 func TestTransferToAnyVoterEndsOnceNoneCanWin(t *testing.T) {
 	c := newCluster(t, "a", "b", "c", "d", "e")
 	c.member("e").crash()
