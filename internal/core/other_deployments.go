@@ -23,6 +23,9 @@ type originCheck struct {
 	found uint32
 	// askedAt is when this member last asked its peers, or 0.
 	askedAt time.Duration
+	// waited is how long this member has kept asking. An answer may be lost or late, so a caller is reported as a member of
+	// another group only after times.peerCheck.
+	waited time.Duration
 }
 
 // mayBeOtherDeployment reports whether m must be dropped, because this member is empty, and Options.Peers is not known to lead
@@ -45,6 +48,9 @@ func (c *Core) mayBeOtherDeployment(m *raft.Message) bool {
 		return true
 	}
 	if check.askedAt != 0 {
+		check.waited += c.timeAskingSince(check.askedAt)
+	}
+	if check.waited >= c.times.peerCheck {
 		c.noteMismatch(m.From)
 	}
 	check.askedAt = max(c.now, 1)

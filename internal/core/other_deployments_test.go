@@ -36,3 +36,40 @@ func TestEmptyMemberJoinsOnlyWhereItsPeersLead(t *testing.T) {
 		})
 	}
 }
+
+// Silence proves little, and the report of another group advises the operator to empty one side.
+func TestEmptyMemberReportsNoMismatchForLostAnswers(t *testing.T) {
+	for name, interrupt := range map[string]func(*cluster){
+		"answers are lost": func(c *cluster) { c.pass(3 * testElection) },
+		"the member is cut off after its first question": func(c *cluster) {
+			loseAnswers := c.lose
+			c.lose = func(m *raft.Message) bool { return m.To == "c" }
+			c.pass(10 * testElection)
+			c.lose = loseAnswers
+			c.pass(testElection)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClusterWith(t, nil, message.WithOrigin(raft.Configuration{Voters: peersOf("a", "b", "c")}))
+			a, empty := c.elect("a"), c.member("c")
+			a.propose("x")
+			c.settle()
+			c.lose = func(m *raft.Message) bool {
+				_, isAnswer := m.Body.(*message.Members)
+				return isAnswer
+			}
+			empty.restartAt("c:1", peersOf("b")...)
+			empty.wipe()
+			c.pass(testHeartbeat)
+			require.NotZero(t, empty.originCheck.askedAt)
+
+			interrupt(c)
+
+			require.Empty(t, empty.commands())
+			require.Empty(t, empty.Status().MismatchedPeers)
+			c.lose = nil
+			c.pass(2 * testElection)
+			require.Equal(t, []string{"x"}, empty.commands())
+		})
+	}
+}

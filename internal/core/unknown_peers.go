@@ -227,6 +227,12 @@ func (c *Core) checkUnknownPeer(m *raft.Message) {
 	}
 }
 
+// timeAskingSince returns how much of the time since a request counts as waiting for its answers. The time is capped, because
+// a long gap means that this member had stopped asking.
+func (c *Core) timeAskingSince(askedAt time.Duration) time.Duration {
+	return min(c.now-askedAt, 2*c.o.ElectionTimeout)
+}
+
 // askMembers asks the known voters for their configurations. If this member has a leader, only voters with a newer
 // configuration reply.
 func (c *Core) askMembers() {
@@ -237,10 +243,8 @@ func (c *Core) askMembers() {
 	switch d := &c.peerCheck; {
 	case c.heardLately():
 		question.Newest = c.configuration().Index
-	// Add the time since the last request to the total wait. Cap the addition, because a long gap means that this
-	// member had stopped asking.
 	case d.asked:
-		d.waited += min(c.now-c.askedAt, 2*c.o.ElectionTimeout)
+		d.waited += c.timeAskingSince(c.askedAt)
 	default:
 		d.asked = true
 	}

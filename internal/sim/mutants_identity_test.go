@@ -69,6 +69,8 @@ var identityScripted = []mutant{
 		{"if !a.avoids(p) {", "if true {"}}},
 	{"an empty member joins another deployment", "internal/core/group_identity.go", [][2]string{
 		{"case c.mayBeOtherDeployment(m):", ""}}},
+	{"an empty member reports another group after one lost question", "internal/core/other_deployments.go", [][2]string{
+		{"if check.waited >= c.times.peerCheck {", "if check.waited > 0 {"}}},
 	{"an empty member believes a leader that its peers omit", "internal/core/other_deployments.go", [][2]string{
 		{"if isListed && (isAnswer ||", "if !isListed || (isAnswer ||"}}},
 }

@@ -240,10 +240,9 @@ func TestScenarioRemovalAsTheMajorityIsChosen(t *testing.T) {
 	report(t, Run(Config{Seed: 1757229585450116, OneGroup: true}).Failure)
 }
 
-// After all addresses have changed, an emptied voter takes its leader for another group's.
+// After all addresses have changed, an emptied voter asks its peers for their group, and both questions are lost.
 func TestScenarioEmptiedVoterAfterAChangeOfAddresses(t *testing.T) {
 	slow.Test(t)
-	t.Skip("this seed fails I49, and the cause is not known yet")
 	report(t, Run(Config{Seed: 1757236726511221}).Failure)
 }
 
