@@ -468,3 +468,44 @@ func TestHeldMemberContactsSeedsThatHaveBeenInItsGroup(t *testing.T) {
 		require.Equal(t, c.calls, slices.Contains(to, "s:1"), name)
 	}
 }
+
+// A record of release 15 does not show an import, so the card of a copy with such a record is not seedless. A member without a
+// leader gets that card from its peers, and from itself.
+func TestRecordOfRelease15DoesNotProveThatASeedWasAMember(t *testing.T) {
+	voters := []raft.Peer{{ID: "a", Addr: "a:1"}, {ID: "b", Addr: "b:1"}}
+	start := func(self raft.Peer, r Record) *Agent {
+		r.ID, r.Dir, r.Exists = self.ID, 1, true
+		a, err := New(Options{Self: self, Terms: 1, Save: func(Record) error { return nil }}, r)
+		require.NoError(t, err)
+		require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Index: 5, Voters: voters}, Held: true}))
+		return a
+	}
+	for name, c := range map[string]struct {
+		own, peer Record
+		calls     bool
+	}{
+		"both records are of release 15":     {},
+		"the peer's record is of release 15": {own: Record{Seedless: true, SeedTerms: 1}},
+		"the peer has known a seed":          {peer: Record{SeedTerms: 1}, calls: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := start(voters[0], c.own)
+			members := map[string]*Agent{"a:1": a, "b:1": start(voters[1], c.peer)}
+
+			card, to := a.Begin([]string{"s:1"})
+			require.Equal(t, []string{"a:1", "b:1"}, to)
+			replies := map[string]Card{}
+			for _, addr := range to {
+				card.To = addr
+				reply, err := members[addr].Answer(card, false)
+				require.NoError(t, err)
+				replies[addr] = reply
+			}
+			_, err := a.End(replies)
+			require.NoError(t, err)
+
+			_, to = a.Begin([]string{"s:1"})
+			require.Equal(t, c.calls, slices.Contains(to, "s:1"))
+		})
+	}
+}

@@ -45,7 +45,9 @@ func (a *Agent) noteSeed(replies map[string]Card) error {
 	hasSeed := a.listsSeed()
 	for addr, c := range replies {
 		isFellow := c.Exists && c.Origin == r.Origin
-		hasSeed = hasSeed || (isFellow && ((!c.Seedless && c.Terms == a.o.Terms) || slices.Contains(a.seeds, addr)))
+		// A record of release 15 is never seedless, not even in a copy. It has no SeedTerms, and proves nothing.
+		hadSeed := !c.Seedless && c.Terms == a.o.Terms && c.SeedTerms == a.o.Terms
+		hasSeed = hasSeed || (isFellow && (hadSeed || slices.Contains(a.seeds, addr)))
 	}
 	if !hasSeed {
 		return nil
