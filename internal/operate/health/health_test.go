@@ -241,6 +241,7 @@ func TestVoterThatStaysOutIsNoSpare(t *testing.T) {
 	v := Judge(f)
 	require.Zero(t, v.Spare)
 	require.False(t, v.Healthy("c"))
+	require.Empty(t, v.Unconfirmed, "callers wait for an unconfirmed member, and this one will never work")
 }
 
 func TestVoterMayHaveMissedARecoveryInsteadOfLosingItsLog(t *testing.T) {
