@@ -20,8 +20,13 @@ func NoRollback() Option {
 	}}
 }
 
-// Atomic does nothing, because commands are atomic by default; see [New].
-func Atomic() Option { return Option{} }
+// Atomic is an option of [New] that changes nothing, because commands are atomic by default. It excludes [NoRollback].
+func Atomic() Option {
+	return Option{"Atomic", []usage{forNew}, func(o *options) error {
+		o.requiresAtomic = true
+		return nil
+	}}
+}
 
 // These are the health warnings about atomic commands. See docs/TYPED.md.
 const (
