@@ -60,10 +60,10 @@ var advice = []struct {
 	{raft.ErrNotAllowed, http.StatusForbidden, "send the request to a voter"},
 
 	{errNoBootstrap, http.StatusGatewayTimeout,
-		"start or correct the machines that are missing, then repeat the request"},
+		"do what the error says, or else start or correct the machines that are missing; then repeat the request"},
 	{raft.ErrDiskFull, http.StatusInsufficientStorage, "make room, then repeat the request"},
 	{raft.ErrCatchUp, http.StatusGatewayTimeout,
-		"see that the peer runs and can be reached, then repeat the request"},
+		"do what the error says, or else see that the peer runs and can be reached; then repeat the request"},
 	{raft.ErrNoLeader, http.StatusServiceUnavailable,
 		"repeat the request; if this lasts, see that a majority of the voters runs and can be reached"},
 	{raft.ErrLeadershipLost, http.StatusServiceUnavailable, "repeat the request"},
