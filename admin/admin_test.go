@@ -14,13 +14,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -52,7 +52,7 @@ var anybody = admin.WithAuthorize(func(*http.Request) error { return nil })
 
 // withGroup runs a test with three members in virtual time.
 func withGroup(t *testing.T, test func(*testing.T, *rafttest.Group)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, newText)
 		g.Apply([]byte("a"))
 		test(t, g)
@@ -139,7 +139,7 @@ func TestRemovedMemberIsNotReady(t *testing.T) {
 // While a new member catches up, its state is as fresh as that of others, but the leader does not
 // listen to it yet: requests of its clients would wait.
 func TestNewMemberIsReadyOnceItIsAdded(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork(1)
 		peer := func(id raft.PeerID) raft.Peer { return raft.Peer{ID: id, Addr: string(id) + ":1"} }
 		start := func(id raft.PeerID) *node.Node {

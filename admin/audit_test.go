@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/transport"
@@ -36,7 +36,7 @@ func (l *adminLines) Write(line []byte) (int, error) {
 }
 
 func TestDownloadsAndRefusalsAreLogged(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var lines adminLines
 		logger := slog.New(slog.NewTextHandler(&lines, nil))
 		g := rafttest.New(t, 1, newText, rafttest.WithOptions(func(o *node.Options) { o.Logger = logger }))

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -25,7 +26,7 @@ import (
 
 // withSoleMember runs a test with the admin handler of a group of one. Its snapshot store is the result of wrap.
 func withSoleMember(t *testing.T, wrap func(*snapshot.Files) snapshot.Store, test func(*testing.T, http.Handler)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, newText, rafttest.WithOptions(func(o *node.Options) {
 			o.Snapshots = wrap(o.Snapshots.(*snapshot.Files))
 		}))

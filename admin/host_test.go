@@ -10,13 +10,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/hosttest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -43,7 +43,7 @@ func newHosts(t *testing.T) hosts {
 }
 
 func withHosts(t *testing.T, test func(*testing.T, hosts)) {
-	bubble.Test(t, func(t *testing.T) { test(t, newHosts(t)) })
+	synctest.Test(t, func(t *testing.T) { test(t, newHosts(t)) })
 }
 
 // ask sends a request to n1.

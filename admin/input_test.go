@@ -6,12 +6,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -99,7 +99,7 @@ func TestProgressOfAnAdditionIsReported(t *testing.T) {
 type ownFormat struct{ snapshot.Store }
 
 func TestBackupOfAnotherFormatIsNotCalledUnusable(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, newText, rafttest.WithOptions(func(o *node.Options) { o.Snapshots = ownFormat{o.Snapshots} }))
 
 		r := send(t, g.Node(g.Leader()), "POST /restore", strings.NewReader(strings.Repeat("shelf", 100)), anybody)

@@ -8,12 +8,12 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -39,7 +39,7 @@ func (stateless) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(""), nil }
 func (stateless) Restore(fsm.SnapshotReader) error { return nil }
 
 func TestListenerThatIsGoneFailsHealthz(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		tr := &listening{Transport: transport.NewNetwork(1).Transport("n1:1")}
 		defer tr.Close()
 		host, err := node.NewHost(node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: tr,

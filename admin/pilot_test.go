@@ -7,20 +7,20 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
 func TestPilotHandlerServesBeforeThereIsAGroup(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		port := transport.NewNetwork(1).Transport("n1:1")
 		defer port.Close()
 		p, err := autopilot.Launch(t.Context(), node.Options{
@@ -64,7 +64,7 @@ func TestPilotHandlerServesBeforeThereIsAGroup(t *testing.T) {
 }
 
 func TestBootstrapAnswersWhenTheGroupHasALeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network, seeds := transport.NewNetwork(1), []string{"n1:1", "n2:1", "n3:1"}
 		var p *autopilot.Pilot
 		for _, addr := range seeds {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -16,7 +16,7 @@ import (
 
 // An operator who replaces disks in turn, paced by the probe, must not lose the quorum.
 func TestWipedVoterIsReadyOnlyWithItsVote(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork(1)
 		peers := []raft.Peer{{ID: "n1", Addr: "n1:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "n3", Addr: "n3:1"}}
 		startEmpty := func(p raft.Peer) (*node.Node, func()) {

@@ -12,13 +12,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -51,7 +51,7 @@ type site struct {
 
 func inSite(t *testing.T, f func(*site)) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &site{T: t, network: transport.NewNetwork(1), dir: t.TempDir(), Options: autopilot.Options{
 			Seeds: []string{"m0:1", "m1:1", "m2:1"}, Expect: 3, Admit: autopilot.AdmitAll,
 			StableAfter: time.Second, DeadAfter: 5 * time.Second,

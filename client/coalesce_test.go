@@ -20,12 +20,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func onCoalescingPipe(t *testing.T, test func(t *testing.T, near *coalescingConn, far net.Conn)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		socket, far := net.Pipe()
 		defer far.Close()
 		near := newCoalescingConn(socket)

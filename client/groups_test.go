@@ -8,13 +8,13 @@ import (
 	"path"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/internal/net/leaderheader"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // modelCluster answers as the processes of a cluster do. The last element of a request's path is its group.
@@ -104,7 +104,7 @@ func (c *modelCluster) send(method string, requests int, groups ...string) map[s
 func TestChoiceOfMembersUnderMovingLeaders(t *testing.T) {
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				chance := rand.New(rand.NewPCG(seed, 0))
 				c := newModelCluster(t, 3+chance.IntN(3))
 				for _, i := range chance.Perm(len(processFaults)) {
@@ -146,7 +146,7 @@ func (c *modelCluster) checkAvoids(host, fault string) {
 }
 
 func TestFormerLeaderGetsOneRequest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newModelCluster(t, 3)
 		c.send("GET", 3, "a")
 		c.set(c.leaders, "a", "n0")
@@ -157,7 +157,7 @@ func TestFormerLeaderGetsOneRequest(t *testing.T) {
 }
 
 func TestRequestsWithoutAUsableHintAreSpread(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newModelCluster(t, 3)
 		c.ids["elsewhere"] = "elsewhere"
 		c.leaders["far"], c.leaders["a\nb"] = "elsewhere", "n0"

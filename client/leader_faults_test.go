@@ -16,8 +16,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // behavior is how a simulated member responds to writes. Without a status, the member refuses connections or is silent.
@@ -201,7 +199,7 @@ func (s *simulatedService) checkRecovery(leader int) {
 func TestChoiceOfTheLeaderUnderDrawnFaults(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				chance := rand.New(rand.NewPCG(seed, 0))
 				s := newSimulatedService(t, 2+chance.IntN(4))
 				for range 2 {

@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // network has the hosts n1, n2, n3 and any other, behind the real net/http and in virtual time.
@@ -53,7 +52,7 @@ func (r received) isRetry() bool { return r.header.Get("Idempotency-Retry") != "
 func onNetwork(t *testing.T, test func(*testing.T, *network)) {
 	for _, version := range []int{1, 2} {
 		t.Run(fmt.Sprint("HTTP", version), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { test(t, newNetwork(t, version == 2)) })
+			synctest.Test(t, func(t *testing.T) { test(t, newNetwork(t, version == 2)) })
 		})
 	}
 }

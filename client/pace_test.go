@@ -6,13 +6,13 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -91,7 +91,7 @@ func quickWork(int) time.Duration { return 2 * ms }
 
 func TestTheClientLeavesASlowMemberAndReturns(t *testing.T) {
 	for _, method := range []string{"GET", "POST"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p := newPaced(t, 3)
 			p.delays["n3"] = 400 * ms
 			require.LessOrEqual(t, p.send("GET", 1, 1000, 0, quickWork)["n3"], 22)
@@ -105,7 +105,7 @@ func TestTheClientLeavesASlowMemberAndReturns(t *testing.T) {
 }
 
 func TestASlowMemberServesWhenTheOthersFail(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
 		p.delays["n3"] = 400 * ms
 		p.send("GET", 1, 100, 0, quickWork)
@@ -115,7 +115,7 @@ func TestASlowMemberServesWhenTheOthersFail(t *testing.T) {
 }
 
 func TestASpikeMovesNoRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
 		p.delays["n3"] = 100 * ms
 		require.InDelta(t, 100, p.send("GET", 30, 10, 0, quickWork)["n3"], 1)
@@ -128,7 +128,7 @@ func TestChoiceOfMembersUnderSlowness(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(16) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				chance, jitter := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
 				members, callers := 2+chance.IntN(4), 1+2*chance.IntN(2)
 				onlyIf := func(is bool, d time.Duration) time.Duration { return map[bool]time.Duration{true: d}[is] }

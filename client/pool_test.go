@@ -12,12 +12,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // balancer is a TCP load balancer in virtual time. Its open connections can fall silent, while new ones work.
@@ -66,7 +65,7 @@ func (c *balancedConn) Write(p []byte) (int, error) {
 func behindBalancer(t *testing.T, test func(*testing.T, *Transport, *balancer)) {
 	for _, version := range []int{1, 2} {
 		t.Run(fmt.Sprint("HTTP", version), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := &balancer{ctx: t.Context(), conns: make(chan net.Conn, 100)}
 				serve := func(w http.ResponseWriter, r *http.Request) {
 					assert.Equal(t, version, r.ProtoMajor)

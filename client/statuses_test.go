@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -30,7 +30,7 @@ func failing(member string, status int, takes time.Duration) func(string) (int, 
 func TestTheClientLeavesAMemberThatFailsAndReturns(t *testing.T) {
 	for _, status := range []int{302, 401, 404, 409, 429, 500} {
 		for _, takes := range []time.Duration{ms, 400 * ms} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := newPaced(t, 3)
 				p.answer = failing("n3", status, takes)
 				require.Less(t, p.read(300)["n3"], 30, "%d in %v", status, takes)
@@ -44,7 +44,7 @@ func TestTheClientLeavesAMemberThatFailsAndReturns(t *testing.T) {
 }
 
 func TestTheClientLeavesASlowMemberIfAllRightlyRefuse(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
 		p.answer = func(string) (int, time.Duration) { return 404, ms }
 		p.delays["n3"] = 400 * ms
@@ -59,7 +59,7 @@ func TestTheClientLeavesASlowMemberIfAllRightlyRefuse(t *testing.T) {
 func TestChoiceOfMembersUnderManyMisses(t *testing.T) {
 	slow.Test(t)
 	for _, oneIn := range []int{2, 10, 20, 50, 200} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p, chance := newPaced(t, 3), rand.New(rand.NewPCG(1, 2))
 			p.answer = func(string) (int, time.Duration) {
 				if chance.IntN(oneIn) == 0 {
@@ -75,7 +75,7 @@ func TestChoiceOfMembersUnderManyMisses(t *testing.T) {
 
 // One read in 12 finds its record, but by chance the first six of those reads all go to the slow member.
 func TestChoiceOfMembersUnderUnluckyMisses(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 2)
 		p.delays["n2"] = 400 * ms
 		p.answer = func(host string) (int, time.Duration) {
@@ -91,7 +91,7 @@ func TestChoiceOfMembersUnderUnluckyMisses(t *testing.T) {
 // The first member has lost its records, but only one read in 20 would have found one.
 func TestChoiceOfMembersUnderRareWrongMisses(t *testing.T) {
 	for _, delay := range []time.Duration{0, 400 * ms} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p := newPaced(t, 2)
 			p.delays["n2"] = delay
 			p.answer = func(host string) (int, time.Duration) {
@@ -107,7 +107,7 @@ func TestChoiceOfMembersUnderRareWrongMisses(t *testing.T) {
 }
 
 func TestRefusedWritesConfirmThatAMemberFindsNoRecords(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 2)
 		p.answer = failing("n1", 404, ms)
 		p.send("POST", 1, 8, 0, quickWork)
@@ -125,7 +125,7 @@ func TestRefusedWritesConfirmThatAMemberFindsNoRecords(t *testing.T) {
 // The last member fails some reads at once, which does not stand out from the misses. The others search for 30 ms.
 func TestChoiceOfMembersUnderFailuresThatSkipTheWork(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p, chance := newPaced(t, 3), rand.New(rand.NewPCG(1, 2))
 		p.answer = func(host string) (int, time.Duration) {
 			switch {
@@ -141,7 +141,7 @@ func TestChoiceOfMembersUnderFailuresThatSkipTheWork(t *testing.T) {
 }
 
 func TestMissesHideNoMemberThatRefusesEverything(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
 		p.answer = func(host string) (int, time.Duration) {
 			if host == "n3" {
@@ -155,7 +155,7 @@ func TestMissesHideNoMemberThatRefusesEverything(t *testing.T) {
 }
 
 func TestWritesReturnToASlowMemberIfTheQuickOneRefusesThem(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 2)
 		p.answer, p.delays["n1"] = func(string) (int, time.Duration) { return 404, ms }, 400*ms
 		p.read(100)
@@ -167,7 +167,7 @@ func TestWritesReturnToASlowMemberIfTheQuickOneRefusesThem(t *testing.T) {
 
 // The quick member refuses every write, and the slow member only every third.
 func TestChoiceOfMembersUnderWrongRefusals(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p, atSlow := newPaced(t, 2), 0
 		p.delays["n1"] = 100 * ms
 		p.read(200)
@@ -185,7 +185,7 @@ func TestChoiceOfMembersUnderWrongRefusals(t *testing.T) {
 // The application refuses that share of the writes on every member, as it does with conditional puts.
 func TestChoiceOfMembersUnderRightRefusals(t *testing.T) {
 	for _, percent := range []int{50, 70, 90, 100} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p, chance := newPaced(t, 3), rand.New(rand.NewPCG(uint64(percent), 0))
 			p.delays["n3"] = 400 * ms
 			p.read(100)
@@ -207,7 +207,7 @@ func TestChoiceOfMembersUnderRightRefusals(t *testing.T) {
 }
 
 func TestAQuickFaultDoesNotBringASlowMemberBack(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
 		p.delays["n3"] = 400 * ms
 		p.read(100)
@@ -218,7 +218,7 @@ func TestAQuickFaultDoesNotBringASlowMemberBack(t *testing.T) {
 
 func TestFarMembersReturnAtOnceWhenTheNearOneFails(t *testing.T) {
 	for _, status := range []int{404, 500} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p := newPaced(t, 3)
 			p.delays["n1"], p.delays["n2"] = 100*ms, 100*ms
 			p.read(200)
@@ -236,7 +236,7 @@ func TestChoiceOfMembersUnderFailures(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				chance := rand.New(rand.NewPCG(seed, 0))
 				pick := func(values ...int) int { return values[chance.IntN(len(values))] }
 				members, missing, failing, status := pick(3, 5), pick(0, 0, 20, 80), pick(0, 30, 100), pick(401, 404, 500)

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -136,8 +136,8 @@ func testSleepUntilAlarms(t *testing.T, groups int, in time.Duration) {
 
 func TestFeedsAndWatchesFollowAGroupUntilTheirProcessIsCutOff(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		a := newActing()
 		r := &routes{rig: a.start(t, 4)}
 		require.NoError(t, r.up["n1"].propose(r.minute(), directory.Command{Pause: new(true)}))

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,7 +17,7 @@ import (
 
 func TestRelayedBackupHasALengthUnlessItIsEncoded(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
 		r.eventually("all is well", func() bool { return r.verdictAt("n1").OK() })

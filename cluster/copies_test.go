@@ -5,12 +5,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -55,7 +55,7 @@ func (r *rig) addOne(id raft.PeerID) int {
 
 func TestCopyOfAClusterNeverDialsTheOriginal(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		original := newRig(t, 3)
 		require.NoError(t, original.up["n1"].Create(original.minute(), "g"))
 		original.addOne("n1")
@@ -85,7 +85,7 @@ func TestCopyOfAClusterNeverDialsTheOriginal(t *testing.T) {
 
 func TestProcessReturnsAfterTheOthersHaveMoved(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "g"))
 		r.addOne("n1")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +23,7 @@ import (
 func TestAProcessThatOnlyTheLeaderMissesIsNotForgotten(t *testing.T) {
 	slow.Test(t)
 	const deadAfter = 15 * time.Second
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, func(_ *node.HostOptions, o *Options) { o.DeadAfter = deadAfter })
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
 		far := r.start("n4")
@@ -56,8 +57,8 @@ func TestAProcessJoinsWithoutALinkToTheLeader(t *testing.T) {
 		"from the leader": {from: refused}, "emptied": {to: refused, emptied: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Parallel(t)
-			bubble.Test(t, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, 3)
 				require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
 				if c.emptied {
@@ -96,7 +97,7 @@ func (b beforeAdminCall) Call(ctx context.Context, addr string, r *transport.Req
 
 func TestHandoverIsRetriedSoonIfTheLeaderWasChangingMembers(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net, asks := transport.NewNetwork(1), make(chan struct{})
 		hook := sync.OnceFunc(func() { close(asks) })
 		r := newRig(t, 3, func(h *node.HostOptions, _ *Options) {
@@ -125,7 +126,7 @@ func TestHandoverIsRetriedSoonIfTheLeaderWasChangingMembers(t *testing.T) {
 
 func TestAProcessThatHearsNobodyMovesNoLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		member := r.leader().pilot.Node()
 		term := member.Status().Term
@@ -180,8 +181,8 @@ func TestRepairGoesOnWithOneLinkCut(t *testing.T) {
 
 func TestRepairReachesTheOnlyFreeProcessBehindACutLink(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 1)
 		w.start("n4")
 		w.awaitOrder(w.ids()...)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -77,7 +78,7 @@ func TestCallsAvoidADivergedReplicaUntilItIsReplaced(t *testing.T) {
 
 func TestProcessWhoseDirectoryHasDivergedIsRebuilt(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		r.createWith("acme", 7)
 		odd := r.up["n3"]

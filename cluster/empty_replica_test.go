@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -31,10 +32,10 @@ func (w *ward) snapshotAll() {
 
 func TestNewReplicasWorkAfterACommandWasDropped(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
+	t.Parallel()
 	next := typed.New[tally]()
 	sum := typed.Query(next, "sum", func(s *tally, _ struct{}) (int, error) { return s.Sum, nil })
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
 		w.write()
 		w.snapshotAll()
@@ -69,7 +70,7 @@ func TestSmallGroupMovesToMemoryAfterACommandWasDropped(t *testing.T) {
 	slow.Test(t)
 	next := typed.New[tally]()
 	sum := typed.Query(next, "sum", func(s *tally, _ struct{}) (int, error) { return s.Sum, nil })
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var disk folderDisk
 		inMemory := map[raft.PeerID]bool{}
 		w := newWard(t, 3, 1, func(h *node.HostOptions, o *Options) {

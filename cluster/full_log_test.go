@@ -5,12 +5,12 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/operate/notice"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
@@ -45,7 +45,7 @@ func TestFullProcessesGetNoReplicas(t *testing.T) {
 	slow.Test(t)
 	app := typed.New[tally]()
 	pad := typed.Command(app, "pad", func(*tally, raft.Entry, []byte) (int, error) { return 0, nil })
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk, full := &fillingDisk{FS: vfs.OS()}, []raft.PeerID{"n2", "n4"}
 		w := newWard(t, 5, 0, withoutZones, func(h *node.HostOptions, _ *Options) {
 			if slices.Contains(full, h.ID) {
@@ -115,7 +115,7 @@ func TestFullProcessesGetNoReplicas(t *testing.T) {
 
 func TestFailedReplicaIsReplacedPastATargetBehindACutLink(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var f faults
 		w := newWard(t, 5, 1, f.adjust, withoutZones)
 		s := w.replica("g0").Status()
@@ -144,7 +144,7 @@ func watchOnAFullMember(t *testing.T, leads bool) {
 	app := typed.New[tally]()
 	pad := typed.Command(app, "pad", func(*tally, raft.Entry, []byte) (int, error) { return 0, nil })
 	nothing := typed.Query(app, "nothing", func(*tally, struct{}) (int, error) { return 0, nil })
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disks := map[raft.PeerID]*fillingDisk{}
 		w := newWard(t, 3, 0, withoutZones, func(h *node.HostOptions, _ *Options) {
 			disks[h.ID] = &fillingDisk{FS: vfs.OS()}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -254,6 +254,6 @@ func (r *rig) storedIDs() (ids []raft.GroupID) {
 }
 
 func inBubble(t *testing.T, f func(*testing.T)) {
-	bubble.Parallel(t)
-	bubble.Test(t, f)
+	t.Parallel()
+	synctest.Test(t, f)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -193,8 +194,8 @@ func (w *ward) awaitMove(phase string) repair.Move {
 
 func TestDeadProcessIsReplacedAndForgotten(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 5, 6)
 		w.write()
 		w.kill("n3") // the only one of its zone
@@ -217,8 +218,8 @@ func TestDeadProcessIsReplacedAndForgotten(t *testing.T) {
 
 func TestDrainedProcessStaysEmpty(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 4, 4)
 		w.setState("n4", notice.Drained)
 		w.awaitOrder("n1", "n2", "n3")
@@ -237,8 +238,8 @@ func TestDrainedProcessStaysEmpty(t *testing.T) {
 
 func TestAllProcessesCanBeReplaced(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
 		w.write()
 		old := w.ids()
@@ -260,8 +261,8 @@ func TestAllProcessesCanBeReplaced(t *testing.T) {
 
 func TestPauseLetsMovesEndAndBeginsNone(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 16)
 		const d = 400 * time.Millisecond // so that a move outlasts a look
 		for _, id := range w.ids() {
@@ -289,8 +290,8 @@ func TestPauseLetsMovesEndAndBeginsNone(t *testing.T) {
 
 func TestWaitsWhileAZoneIsSilent(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 6, 4)
 		zone := []raft.PeerID{"n3", "n6"}
 		if slices.Contains(zone, w.leader().hostOpts.ID) {
@@ -315,8 +316,8 @@ func TestWaitsWhileAZoneIsSilent(t *testing.T) {
 
 func TestProcessUnreachableOnlyFromTheLeaderKeepsItsReplicas(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 6, 6)
 		leader, victim := w.leader().hostOpts.ID, raft.PeerID("")
 		for _, id := range w.others(leader) { // one that shares no group with the leader
@@ -379,7 +380,7 @@ func TestLongMoveDoesNotResurrectADeletedGroup(t *testing.T) {
 
 func TestLongNewLeaderMeasuresDowntimeItself(t *testing.T) {
 	onlyLong(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 6, 4)
 		leader := w.leader()
 		conf := leader.pilot.Node().Status().Configuration
@@ -462,7 +463,7 @@ func TestLongClusterConvergesAfterRandomFaults(t *testing.T) {
 
 func TestLongGroupsFollowAProcessToItsNewAddress(t *testing.T) {
 	onlyLong(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 4, 4)
 		w.kill("n4")
 		w.adjust = append(w.adjust,

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -67,7 +67,7 @@ func findingKinds(list []node.HostFinding) (kinds []string) {
 
 func TestHealthReportReflectsFailuresImmediately(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		for _, name := range []string{"a", "b"} {
 			require.NoError(t, r.up["n1"].Create(r.minute(), name))
@@ -102,7 +102,7 @@ func TestHealthReportReflectsFailuresImmediately(t *testing.T) {
 
 func TestOperatingWithoutTheDirectorysQuorum(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
 		r.eventually("all is well", func() bool { return r.verdictAt("n1").OK() })
@@ -126,7 +126,7 @@ func TestOperatingWithoutTheDirectorysQuorum(t *testing.T) {
 
 func TestAdminRoutes(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		d := r.deskAt("n1")
 		for i := range 3 {
@@ -175,7 +175,7 @@ func TestAdminRoutes(t *testing.T) {
 }
 
 func TestTheProcessThatIsAskedAuthorizes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		r.deskAt("n2")
 		d := desk{r, admin.ClusterHandler(r.up["n1"])}
@@ -199,7 +199,7 @@ func TestTheProcessThatIsAskedAuthorizes(t *testing.T) {
 
 func TestBothSidesOfAPartitionReportHealthInTime(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
 		r.eventually("all is well", func() bool { return r.verdictAt("n1").OK() })

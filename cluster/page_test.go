@@ -4,11 +4,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -24,7 +24,7 @@ func (d desk) browse(code int, url string) *httptest.ResponseRecorder {
 
 func TestBrowserGetsAPageWhereOthersGetAnError(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
 		r.eventually("all is well", func() bool { return r.verdictAt("n1").OK() })

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -98,8 +99,8 @@ func TestReadinessProbeSufficesToReplaceProcesses(t *testing.T) {
 
 func TestASuccessorThatRestartsStillWaitsForAllGroups(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("old", 1)
 		r.kill("n3")
@@ -125,8 +126,8 @@ func TestASuccessorThatRestartsStillWaitsForAllGroups(t *testing.T) {
 
 func TestOnlyTheProcessWithAMissingReplicaIsUnready(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var f faults
 		w := newWard(t, 3, 3, f.adjust)
 		w.awaitUnready()
@@ -148,8 +149,8 @@ func TestOnlyTheProcessWithAMissingReplicaIsUnready(t *testing.T) {
 
 func TestAProcessThatReachesNobodyIsUnready(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 4, 0)
 		w.awaitUnready()
 		w.net.Partition([]string{rigAddr("n4")})
@@ -164,7 +165,7 @@ func TestAProcessThatReachesNobodyIsUnready(t *testing.T) {
 
 func TestLongAnEmptiedProcessIsRefilledAtOnce(t *testing.T) {
 	onlyLong(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 200)
 		w.slowDown()
 		w.kill("n3")

@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -20,7 +20,7 @@ import (
 // While commands take all of a group's time, a new replica applies them no faster than they arrive, so it stays behind.
 func TestDeadVoterIsReplacedDuringOverload(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 0)
 		// The state has no Log, whose trimming would wait for the lock of a sleeping command, and so stop virtual time.
 		app := typed.New[int]()

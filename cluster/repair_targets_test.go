@@ -5,12 +5,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
@@ -61,8 +61,8 @@ func (w *ward) awaitVoter(id raft.PeerID, limit time.Duration) {
 
 func TestRepairPassesOverATargetWhoseRestoreHangs(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan struct{})
 		defer close(ended)
 		var restores atomic.Int32
@@ -84,8 +84,8 @@ func TestRepairPassesOverATargetWhoseRestoreHangs(t *testing.T) {
 
 func TestSlowRestoreEndsOnTheSecondTarget(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const restoreTime = 15 * deadAfter
 		ended := make(chan struct{})
 		defer close(ended)
@@ -109,8 +109,8 @@ func TestSlowRestoreEndsOnTheSecondTarget(t *testing.T) {
 
 func TestSlowRestoreEndsAlthoughTheDirectoryElectsAnotherLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const restoreTime = 10 * deadAfter
 		ended := make(chan struct{})
 		defer close(ended)
@@ -146,8 +146,8 @@ func TestSlowRestoreEndsAlthoughTheDirectoryElectsAnotherLeader(t *testing.T) {
 
 func TestSlowRestoreEndsAfterTheFirstChoiceHadNoRoom(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const restoreTime = 5 * deadAfter
 		ended := make(chan struct{})
 		defer close(ended)
@@ -181,8 +181,8 @@ func (d logOnlyDisk) Create(name string) (vfs.File, error) {
 
 func TestRepairPassesOverATargetOnWhichTheSnapshotDoesNotFit(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWardWithDeadVoter(t, func(raft.PeerID) {})
 		w.dirs["n6"] = t.TempDir()
 		t.Cleanup(vfs.Mount(w.dirs["n6"], logOnlyDisk{vfs.OS()}))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -46,8 +47,8 @@ func TestAFailedReplicaIsRebuilt(t *testing.T) {
 
 func TestAGroupThatFailsEverywhereIsLeftAlone(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var f faults
 		w := newWard(t, 4, 1, f.adjust)
 		f.fail(w, "g0", w.ids()...)
@@ -61,8 +62,8 @@ func TestAGroupThatFailsEverywhereIsLeftAlone(t *testing.T) {
 
 func TestAProcessInACrashLoopIsReplaced(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
 		w.kill("n3")
 		w.start("n6")
@@ -79,8 +80,8 @@ func TestAProcessInACrashLoopIsReplaced(t *testing.T) {
 
 func TestASuccessorMayHaveTheAddressOfADeadProcess(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
 		w.write()
 		w.kill("n3")
@@ -138,8 +139,8 @@ func TestTheOtherSideOfARecoveryWaitsForAnOperator(t *testing.T) {
 // A process restarts at the address of a dead one, as pods do.
 func TestAnAddressIsStoredOnceItsDeadOwnerIsReplaced(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 1)
 		w.start("n6")
 		w.eventually("n6 has joined", func() bool { return len(w.state("n1").Processes()) == 4 })
@@ -196,8 +197,8 @@ func (m slowRestore) Restore(r fsm.SnapshotReader) error {
 
 func TestANewReplicaMayRestoreForAnyTime(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 1, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(_ string, o *node.Options) {
 				o.StateMachine = slowRestore{o.StateMachine}
@@ -218,8 +219,8 @@ func TestANewReplicaMayRestoreForAnyTime(t *testing.T) {
 
 func TestAClusterShrinksAndGrowsAgainWithTheSameIDs(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 5, 2)
 		w.write()
 		d := w.deskAt("n1")
@@ -246,8 +247,8 @@ func TestAClusterShrinksAndGrowsAgainWithTheSameIDs(t *testing.T) {
 
 func TestARetiredProcessWithAnEmptyDiskIsRefilled(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
 		w.write()
 		w.kill("n3")
@@ -262,8 +263,8 @@ func TestARetiredProcessWithAnEmptyDiskIsRefilled(t *testing.T) {
 
 func TestLeadersStayOffAProcessUntilItIsUndrained(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 3)
 		leads := func(id raft.PeerID) bool {
 			return slices.ContainsFunc(slices.Collect(w.up[id].host.Groups()),
@@ -313,8 +314,8 @@ func TestAProcessThatRestartsQuicklyIsNamedAndReplaced(t *testing.T) {
 
 func TestAStuckDrainMovesTheLeaders(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 6)
 		w.setState("n3", notice.Drained)
 		w.awaitObstacle("Add a process")

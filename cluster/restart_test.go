@@ -8,13 +8,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -29,7 +29,7 @@ func TestRollingRestartFailsNoWrite(t *testing.T) {
 	for seed := range *restartSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Logf("to run it again: go test ./cluster -run '%s$' -restart-seeds %d", t.Name(), seed+1)
-			bubble.Test(t, func(t *testing.T) { restartUnderWrites(newRig(t, 4), seed) })
+			synctest.Test(t, func(t *testing.T) { restartUnderWrites(newRig(t, 4), seed) })
 		})
 	}
 }
@@ -96,7 +96,7 @@ func (m dawdling) Apply(e raft.Entry) any {
 
 func TestStopAnswersACommandThatIsUnderWay(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(_ string, o *node.Options) { o.StateMachine = dawdling{o.StateMachine} }
 		})

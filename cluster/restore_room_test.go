@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
@@ -34,7 +34,7 @@ func (d *crampedDisk) Create(name string) (vfs.File, error) {
 // This follows the row of docs/CLUSTER_RUNBOOK.md for a majority of replicas that lack room for a backup.
 func TestRunbookForReplicasWithoutRoomForABackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk := &crampedDisk{FS: vfs.OS()}
 		small := []raft.PeerID{"n2", "n3"}
 		w := newWard(t, 3, 1, func(h *node.HostOptions, _ *Options) {

@@ -9,13 +9,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -75,7 +75,7 @@ func (r *rig) requireSum(name string, want int) {
 
 func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(name string, _ *node.Options) {
 				if name != "a" {
@@ -118,7 +118,7 @@ func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
 
 func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		c, d := r.up["n2"], r.deskAt("n1")
 		require.NoError(t, c.Create(r.minute(), "a"))
@@ -150,7 +150,7 @@ func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
 
 func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		d := r.deskAt("n1")
 		d.restoreSeven(d.stage("b", 10))
@@ -179,7 +179,7 @@ func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
 // A replica that has restarted is in that state, too, until it has replayed the backup.
 func TestAReplicaAnswersNoStaleQueryBeforeItHasItsBackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		d := r.deskAt("n1")
 		staged := d.stage("a", 10)
@@ -206,7 +206,7 @@ func TestAReplicaAnswersNoStaleQueryBeforeItHasItsBackup(t *testing.T) {
 
 func TestATargetFollowsARestoreThatReplacesItsGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("a", 8)
 		d, target, ctx := r.deskAt("n1"), r.up["n2"].Group("a"), r.minute()

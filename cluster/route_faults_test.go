@@ -6,13 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -234,8 +234,8 @@ func TestEveryProcessServesWithOneLinkCut(t *testing.T) {
 
 func TestDetourReachesAGroupOfOne(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		r := &routes{rig: newRig(t, 3, func(_ *node.HostOptions, o *Options) { o.Replicas = 1 })}
 		require.NoError(t, r.up["n1"].Create(r.minute(), "acme"))
 		holder, caller := r.holders(r.up["n1"].dir.group("acme").ID)[0], raft.PeerID("n1")

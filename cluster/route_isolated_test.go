@@ -5,12 +5,12 @@ import (
 	"iter"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -34,7 +34,7 @@ func TestIsolatedQueriesOfAGroup(t *testing.T) {
 		}
 		return marks, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 0)
 		r.startWithAcme(app)
 		require.NoError(t, operated{r.up["n1"]}.Pause(r.minute(), true))

@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -18,7 +18,7 @@ import (
 
 func TestRoutedCallsAreTraced(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		group := r.createWith("acme", 1)
 		time.Sleep(time.Minute) // until the leaders are balanced
@@ -57,7 +57,7 @@ func TestRoutedCallsAreTraced(t *testing.T) {
 
 func TestDeletionThatWaitsForDeliveriesIsNoSlowCommand(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBilling(t)
 		b.down.Store(true)
 		_, err := b.write()

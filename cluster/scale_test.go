@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -52,7 +52,7 @@ type costs struct {
 
 // costsOf lets a cluster idle, and then repair the loss of a process.
 func costsOf(t *testing.T, processes, groups int) (c costs) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		empty := liveHeap()
 		w := newWard(t, processes, groups)
 		w.slowDown()

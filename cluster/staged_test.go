@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -15,7 +16,6 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -25,7 +25,7 @@ import (
 // The backup follows at once, and a group refuses one of a version that it has not reached.
 func TestAStagedGroupHasTheVersionOfTheProgram(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		r.app = typed.New[tally](typed.Since(1))
 		ids := r.ids()
@@ -81,7 +81,7 @@ func (r *rig) advice(name string) string {
 
 func TestLongRestoreStaysFinishedAfterADirectoryRollback(t *testing.T) {
 	onlyLong(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("staged", 1)
 		r.createWith("replaced", 1)
@@ -117,7 +117,7 @@ func TestLongRestoreStaysFinishedAfterADirectoryRollback(t *testing.T) {
 // A state machine that is wrapped also gets a snapshot when it tries a backup.
 func TestSnapshotOfAStagedGroupIsNotMistakenForItsBackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("a", 8)
 		staged, ids := r.deskAt("n1").stage("a", 0), r.ids()
@@ -140,7 +140,7 @@ func TestSnapshotOfAStagedGroupIsNotMistakenForItsBackup(t *testing.T) {
 
 func TestARestoreDuringAnUpgradeIsRefusedUntilThatIsComplete(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("a", 8)
 		r.app = typed.New[tally](typed.Since(1))

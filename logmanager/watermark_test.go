@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -28,7 +27,7 @@ type running struct {
 
 func whileRunning(t *testing.T, test func(r *running)) {
 	for _, shared := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, o := &running{T: t, files: vfs.NewMem(nil)}, segmentsOf(256<<10)
 			o.Logger = slog.New(slog.NewTextHandler(&r.said, nil))
 			r.start = func(files *vfs.Mem) (logmanager.BoundedStore, error) {

@@ -14,13 +14,13 @@ import (
 	"net"
 	"net/url"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -215,7 +215,7 @@ func TestLearnerCannotPoisonTheLog(t *testing.T) {
 
 // TestAuthorize: Options.Authorize decides on requests, and knows who sent them.
 func TestAuthorize(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		asked := make(chan node.Request, 100)
 		var logs logBuffer
 		c := newCluster(t, 3, func(o *node.Options) {

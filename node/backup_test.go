@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -33,8 +33,8 @@ func groupFromBackup(t *testing.T, backup []byte, size int) *cluster {
 
 func TestBackupBecomesAGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 30)
 		var backup, exported bytes.Buffer
@@ -68,8 +68,8 @@ func TestBackupBecomesAGroup(t *testing.T) {
 }
 
 func TestBackupFails(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 10)
 		boom := errors.New("boom")
@@ -89,8 +89,8 @@ func (w failingWriter) Write([]byte) (int, error) { return 0, w.err }
 
 func TestImportRefuses(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 10)
 		var backup bytes.Buffer
@@ -144,8 +144,8 @@ func TestImportRefuses(t *testing.T) {
 // snapshot is damaged.
 func TestExportOfDamaged(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 10)
 		older := c.snapshot(c.leader())

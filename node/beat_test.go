@@ -16,7 +16,6 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -62,7 +61,7 @@ type forgetsCommands struct{ fsm.StateMachine }
 func (forgetsCommands) Apply(raft.Entry) any { return nil }
 
 func withSleepers(t *testing.T, test func(t *testing.T, s *sleepers)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &sleepers{t: t, network: transport.NewNetwork(1)}
 		for i := range 18 {
 			s.groups = append(s.groups, raft.GroupID(fmt.Sprint("g", i)))

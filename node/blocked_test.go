@@ -3,11 +3,11 @@ package node_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -17,8 +17,8 @@ import (
 // and the group continues.
 func TestStuckStateMachineOfTheLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var stuck atomic.Pointer[raft.PeerID]
 		release := make(chan struct{})
 		c := newCluster(t, 3, func(o *node.Options) {

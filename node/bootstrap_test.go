@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -79,7 +79,7 @@ func (m *machines) waits(reason string) func(*node.Node) {
 const byDefault = node.BootstrapDefault
 
 func TestGroupOnSeveralMachinesIsBootstrappedOnlyOnRequest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMachines(t, "10.0.0.")
 		waits := m.waits("10.0.0.1:1 is not on loopback")
 		m.run(waits, byDefault, byDefault, byDefault)
@@ -92,7 +92,7 @@ func TestGroupOnSeveralMachinesIsBootstrappedOnlyOnRequest(t *testing.T) {
 }
 
 func TestGroupOnLoopbackIsBootstrappedUnlessItHadALog(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMachines(t, "127.0.0.")
 		m.run(func(n *node.Node) {
 			m.writes(n)

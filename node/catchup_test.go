@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -71,7 +71,7 @@ func TestAddWaitsForTheLeadersSave(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, lead, log := withCutLog(t, func(o *node.Options) {
 					o.StateMachine = database{&journal{
 						saving: func(ctx context.Context, _ fsm.SnapshotWriter) error { return x.save(ctx) },
@@ -91,7 +91,7 @@ func TestAddWaitsForTheLeadersSave(t *testing.T) {
 }
 
 func TestAddOfAMemberThatRestoresSlowly(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const takes = 30 * time.Second
 		c, lead, _ := withCutLog(t, func(o *node.Options) {
 			o.StateMachine = &journal{
@@ -134,7 +134,7 @@ func (s *slowInstallation) Commit() (raft.SnapshotMeta, error) {
 // The leader keeps the snapshot and the log after it, although it takes newer ones.
 func TestAddWaitsForWorkOnFiles(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, log := withCutLog(t, func(o *node.Options) {
 			files, err := snapshot.OpenDir(t.TempDir(),
 				snapshot.Options{Cluster: o.Cluster, Group: "default", Peer: o.ID, Keep: 1})
@@ -152,7 +152,7 @@ func TestAddWaitsForWorkOnFiles(t *testing.T) {
 
 func TestAddNamesCatchUpBytes(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, log := withCutLog(t, func(o *node.Options) {
 			j := &journal{ballast: 3 << 20}
 			j.pinning = func() error { j.commands = nil; return nil } // the state does not grow
@@ -179,7 +179,7 @@ func TestEntryAboveTheMessageLimitIsBypassed(t *testing.T) {
 	slow.Test(t)
 	for _, whose := range []string{"sender", "receiver"} {
 		t.Run(whose, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				stores, lowered := boltStores(t), false
 				c := newCluster(t, 1, func(o *node.Options) {
 					stores(o)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -64,8 +65,8 @@ func (c *cluster) changed(n *node.Node, ch ...node.Change) (conf raft.Configurat
 }
 
 func TestGrowReplaceShrink(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead := c.leader()
 		c.write(lead, 0, 50)
@@ -103,8 +104,8 @@ func TestGrowReplaceShrink(t *testing.T) {
 // TestAddTakesNoHeartbeat: adding a member takes some round trips, and does not wait for a
 // heartbeat.
 func TestAddTakesNoHeartbeat(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(o *node.Options) {
 			o.ElectionTimeout, o.HeartbeatInterval = time.Minute, 10*time.Second
 		})
@@ -118,7 +119,7 @@ func TestAddTakesNoHeartbeat(t *testing.T) {
 }
 
 func TestRemovedLeaderHandsOver(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead := c.leader()
 		id := lead.Status().ID
@@ -154,8 +155,8 @@ func number3(id raft.PeerID) (i int) {
 
 func TestOneChangeAtATime(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead := c.leader()
 		c.join(4)
@@ -209,8 +210,8 @@ func TestOneChangeAtATime(t *testing.T) {
 
 func TestChangeIsRefused(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead := c.leader()
 		first := lead.Status().Configuration
@@ -241,7 +242,7 @@ func TestChangeIsRefused(t *testing.T) {
 }
 
 func TestCatchUpFails(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.Store = &memoryStore{} })
 		c.leader()
 		_, err := c.follower().ChangePeers(t.Context(), node.Add(peer(9)))
@@ -254,7 +255,7 @@ func TestCatchUpFails(t *testing.T) {
 }
 
 func TestChangeWithoutLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)
 		c.leader()
 		c.net.Partition([]string{"n1:1"}, []string{"n2:1"}, []string{"n3:1"})
@@ -291,8 +292,8 @@ func (l lossy) Call(ctx context.Context, addr string, r *transport.Request) ([]b
 }
 
 func TestLostReplyIsRepeated(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var losing sync.Mutex
 		left := 0
 		c := newCluster(t, 3, func(o *node.Options) {
@@ -315,8 +316,8 @@ func TestLostReplyIsRepeated(t *testing.T) {
 }
 
 func TestLearnerServesReads(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, calm)
 		c.write(c.leader(), 0, 5)
 		c.join(2)
@@ -338,8 +339,8 @@ func TestLearnerServesReads(t *testing.T) {
 
 // TestAddressChanges moves a member to another address.
 func TestAddressChanges(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var c *cluster
 		t.Cleanup(func() { _ = c.net.Transport("elsewhere:1").Close() })
 		c = newCluster(t, 3, calm)
@@ -363,8 +364,8 @@ func TestAddressChanges(t *testing.T) {
 // TestRestartedJoiner joins, stops and starts with the same call.
 func TestRestartedJoiner(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, calm)
 		c.write(c.leader(), 0, 5)
 		p := c.join(2)
@@ -379,8 +380,8 @@ func TestRestartedJoiner(t *testing.T) {
 }
 
 func TestTransfer(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		lead := c.leader()
 		old := lead.Status().ID
@@ -407,8 +408,8 @@ func TestTransfer(t *testing.T) {
 
 func TestTransferToLostMember(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = 3 * electionTimeout })
 		lead := c.leader()
 		to := c.follower().Status().ID
@@ -438,8 +439,8 @@ func TestTransferToLostMember(t *testing.T) {
 
 func TestTransferUnderLoad(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		c.setLinks(lan)
 		c.leader()
@@ -534,7 +535,7 @@ func (c *cluster) others(n *node.Node) (out []*node.Node) {
 }
 
 func TestStopOfTheLeaderLeavesNoGap(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		c.setLinks(lan)
 		lead := c.leader()
@@ -548,8 +549,8 @@ func TestStopOfTheLeaderLeavesNoGap(t *testing.T) {
 // new leader yet.
 func TestStopRightAfterTheElection(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = 15 * electionTimeout })
 		c.setLinks(transport.Link{DelayMin: electionTimeout / 2, DelayMax: electionTimeout / 2})
 		var lead *node.Node
@@ -570,8 +571,8 @@ func TestStopRightAfterTheElection(t *testing.T) {
 }
 
 func TestStopWithoutSuccessor(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 2, calm)
 		lead := c.leader()
 		c.net.Partition([]string{"n1:1"})
@@ -612,7 +613,7 @@ func TestLastStopsWaitForNoSuccessor(t *testing.T) {
 
 // TestFailoverAfterBreak ends the leader's process: its connections break.
 func TestFailoverAfterBreak(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = time.Second })
 		require.Less(t, c.failover(c.leader()), time.Second/10, "well before silence is suspicious")
 	})

@@ -27,7 +27,7 @@ import (
 // withYoungGroup runs a test on a stopped group that has acknowledged a command, and has no snapshot.
 func withYoungGroup(t *testing.T, p program, test func(*testing.T, *deployment)) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := newDeployment(t)
 		d.startAll(p)
 		d.write()
@@ -283,7 +283,7 @@ func TestMemberStopsWithoutItsBoltFile(t *testing.T) {
 }
 
 func TestDirIsCreatedBesideStoresInMemory(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "new", "n1")
 
 		newCluster(t, 1, func(o *node.Options) {
@@ -410,7 +410,7 @@ func TestRecordFollowsANewGroupInAnotherStore(t *testing.T) {
 // A new directory must not pass for that of a release without the record, whatever has opened its snapshots.
 func TestOpenedSnapshotsPreventNoFounding(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := newDeployment(t)
 		for i, kind := range []logKind{boltLog, defaultLog} {
 			o, closers := d.options(deployedIDs[i], program{log: kind})
@@ -455,7 +455,7 @@ func TestDamagedRecordIsWrittenAgain(t *testing.T) {
 // Members that have both stores of their own lock nothing in Dir, so several groups may name the same one.
 func TestGroupsShareADirectory(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := newDeployment(t)
 		for _, group := range []raft.GroupID{"a", "b"} {
 			log, err := logmanager.OpenDir(filepath.Join(d.root, string(group)), logmanager.SegmentOptions{Peer: "n1"})
@@ -535,7 +535,7 @@ func TestOwnSnapshots(t *testing.T) {
 }
 
 func TestSnapshotStoreOfAnotherClusterIsReported(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := newDeployment(t)
 		for i, cluster := range []string{"test", ""} {
 			o, _ := d.options("n1", program{log: defaultLog})

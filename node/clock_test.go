@@ -6,14 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 )
 
 // In virtual time, or with a coarse clock, a member can start, lead and hand over in one instant.
 // It must not take the time at which it asked its successor for "never", and ask without end.
 func TestMemberActsInTheInstantOfItsStart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, calm)
 		c.leader()
 		c.stop("n1")

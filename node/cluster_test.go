@@ -192,7 +192,7 @@ type cluster struct {
 // busy machine causes no election and misses no deadline.
 func newCluster(t *testing.T, size int, change func(*node.Options)) *cluster {
 	t.Helper()
-	require.True(t, bubble.Inside(), "run this test in virtual time, with bubble.Test")
+	require.True(t, bubble.Inside(), "run this test in virtual time, with synctest.Test")
 	return newRealTimeCluster(t, size, change)
 }
 

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/engine"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -129,7 +129,7 @@ func (s *scales) weigh(groups int) (fresh, used cost) {
 
 func TestCostOfAnIdleMember(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const groups, members = 100, 3 * 100
 		s := newScales(t)
 		fresh, used := s.weigh(groups)
@@ -148,7 +148,7 @@ func TestCostOfAnIdleMember(t *testing.T) {
 
 func TestStuckStateMachinesKeepToTheBudget(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const groups, budget, size, commands = 4, 256 << 10, 64 << 10, 32
 		s, gate := newScales(t), make(chan struct{})
 		open := sync.OnceFunc(func() { close(gate) })

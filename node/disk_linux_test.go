@@ -9,11 +9,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
@@ -30,7 +30,7 @@ func onTmpfs(t *testing.T, size string, test func(t *testing.T, dir string)) {
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
 			t.Skip("can't mount a tmpfs:", err)
 		}
-		bubble.Test(t, func(t *testing.T) { test(t, dir) })
+		synctest.Test(t, func(t *testing.T) { test(t, dir) })
 		return
 	}
 	child := exec.Command(os.Args[0], "-test.v", "-test.timeout=2m", "-test.run=^"+t.Name()+"$")

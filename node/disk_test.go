@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -75,8 +75,8 @@ func (s *tally) Restore(r fsm.SnapshotReader) error {
 // policy takes no snapshots; full disks do. No member fails.
 func TestFullDisksTriggerSnapshots(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const capacity = 12 << 20
 		c, _ := smallDisks(t, capacity, func(o *node.Options) {
 			o.StateMachine = &tally{}
@@ -112,8 +112,8 @@ func TestFullDisksTriggerSnapshots(t *testing.T) {
 // when there is space.
 func TestGroupWithFullDisksStillVotesAndServesReads(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, disks := smallDisks(t, 16<<20, func(o *node.Options) {
 			o.Snapshot.Entries, o.Snapshot.Bytes = -1, -1
 		})
@@ -170,8 +170,8 @@ func TestGroupWithFullDisksStillVotesAndServesReads(t *testing.T) {
 // follower installs a snapshot instead; the leader continues and can be restarted.
 func TestDamagedOldEntry(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)
 			o.Snapshot.Entries, o.Snapshot.Bytes, o.Snapshot.TrailingBytes = -1, -1, -1
@@ -222,8 +222,8 @@ func flip(t *testing.T, name string, at int64) {
 // never had them.
 func TestLostEndOfLog(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		for range 30 {
 			_, err := c.leader().Apply(within(t, 10*time.Second), make([]byte, 100<<10))
@@ -260,8 +260,8 @@ func (s *scarce) Verify(last raft.LogID) error {
 // TestUnopenableFileAtStartIsNotReportedAsDamage: a file that can't be opened at the moment is not reported as damaged. An
 // operator would delete the member's data.
 func TestUnopenableFileAtStartIsNotReportedAsDamage(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(o *node.Options) { o.Snapshot.TrailingEntries = -1 })
 		c.write(c.leader(), 0, 100)
 		c.snapshot(c.leader())

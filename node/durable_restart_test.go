@@ -5,11 +5,11 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -23,8 +23,8 @@ type watchingDatabase struct {
 func (w watchingDatabase) OnConfiguration(c raft.Configuration) { w.watch(c) }
 
 func TestRestartReportsOnlyTheLastOldConfiguration(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		kept := &journal{}
 		var told []raft.Index
 		c := newCluster(t, 1, func(o *node.Options) {
@@ -54,8 +54,8 @@ func TestRestartReportsOnlyTheLastOldConfiguration(t *testing.T) {
 }
 
 func TestGracefulRestartKeepsTheResultsOfSessions(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		kept := &journal{}
 		c := newCluster(t, 1, func(o *node.Options) { o.StateMachine = database{kept} })
 		ctx := within(t, time.Minute)
@@ -88,8 +88,8 @@ func TestGracefulRestartKeepsTheResultsOfSessions(t *testing.T) {
 
 // The manual tells a database to store the ID of its group, and to compare it in OnConfiguration.
 func TestDatabaseCanRefuseAnotherGroup(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var life atomic.Uint64
 		db := watchingDatabase{database{&journal{}}, func(c raft.Configuration) {
 			if c.Life != 0 && !life.CompareAndSwap(0, c.Life) && life.Load() != c.Life {
@@ -113,8 +113,8 @@ func TestDatabaseCanRefuseAnotherGroup(t *testing.T) {
 
 func TestDatabaseIsRecoveredAsTheRunbookSays(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _ := newSmallDatabases(t, 3)
 		for i := range 2 {
 			c.write(c.leader(), i, i+1)

@@ -8,12 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -63,8 +63,8 @@ func (c *cluster) marked(id raft.PeerID) {
 
 func TestDurableStateIsNeitherRestoredNorAppliedAgain(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _ := newDatabases(t, 3)
 		ctx := within(t, 20*time.Second)
 		session, err := c.leader().NewSession(ctx)
@@ -95,8 +95,8 @@ func TestDurableStateIsNeitherRestoredNorAppliedAgain(t *testing.T) {
 
 func TestFullSnapshotIsTakenOnlyOnDemand(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newDatabases(t, 3)
 		c.write(c.leader(), 0, 100)
 		c.converge()
@@ -129,8 +129,8 @@ func TestFullSnapshotIsTakenOnlyOnDemand(t *testing.T) {
 }
 
 func TestStateMachineAheadOfTheLogIsRefused(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _ := newDatabases(t, 1)
 		c.write(c.leader(), 0, 5)
 		c.stop("n1")
@@ -146,8 +146,8 @@ func TestStateMachineAheadOfTheLogIsRefused(t *testing.T) {
 // The state machine still has the state of the old group, which is one command ahead of the backup.
 func TestStateMachineOfAnotherGroupIsRefused(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _ := newDatabases(t, 1)
 		c.write(c.leader(), 0, 5)
 		var backup bytes.Buffer
@@ -197,8 +197,8 @@ func (s sparse) Applied() (raft.Index, error) {
 
 func TestLargeStateIsNotReadAtTheStart(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		file, err := os.Create(filepath.Join(t.TempDir(), "state"))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, file.Close()) }()
@@ -226,8 +226,8 @@ func TestLargeStateIsNotReadAtTheStart(t *testing.T) {
 // its database has commands that the group has lost.
 func TestDurableMemberExcludedByRecoveryCannotReturn(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newDatabases(t, 3)
 		c.write(c.leader(), 0, 5)
 		c.converge()
@@ -249,8 +249,8 @@ func TestDurableMemberExcludedByRecoveryCannotReturn(t *testing.T) {
 // A mark has no state, but the sessions. If they are damaged, the member starts from an older mark.
 func TestDamagedMetadataOnlySnapshotIsSkipped(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _ := newDatabases(t, 1)
 		c.stop("n1")
 		change := c.change
@@ -293,8 +293,8 @@ func TestDamagedMetadataOnlySnapshotIsSkipped(t *testing.T) {
 
 // Nobody else has the state. The snapshots are undamaged, so it would not help to replace them.
 func TestLostDatabaseOfTheOnlyMember(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newDatabases(t, 1)
 		c.write(c.leader(), 0, 100)
 		c.marked("n1")
@@ -313,8 +313,8 @@ func TestLostDatabaseOfTheOnlyMember(t *testing.T) {
 // The others have only marks when the member returns, and the leader stops at that moment.
 func TestBackupIsRestoredWhileADatabaseIsDown(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newDatabases(t, 4)
 		c.write(c.leader(), 0, 50)
 		backup := c.backup(c.leader())

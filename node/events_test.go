@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -46,8 +46,8 @@ func awaitEvent(t *testing.T, events <-chan node.Event, kind node.EventKind) nod
 
 func TestEvents(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead := c.leader()
 		id := lead.Status().ID
@@ -102,8 +102,8 @@ func TestEvents(t *testing.T) {
 // others happen. The member is not delayed, and the reader learns how many it has lost.
 func TestSlowReaderLosesOldEvents(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, calm)
 		n := c.leader()
 		ctx, cancel := context.WithCancel(context.Background())
@@ -142,8 +142,8 @@ func TestSlowReaderLosesOldEvents(t *testing.T) {
 
 // TestEventsOfAFailure: the last event has the reason.
 func TestEventsOfAFailure(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { panic("poisoned") }}
 		})
@@ -160,8 +160,8 @@ func TestEventsOfAFailure(t *testing.T) {
 
 // TestEventsEndWithTheContext: also while nothing happens.
 func TestEventsEndWithTheContext(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Peers = nil })
 		ctx, cancel := context.WithCancel(context.Background())
 		events := watch(ctx, c.nodes["n1"])
@@ -176,7 +176,7 @@ func TestEventsEndWithTheContext(t *testing.T) {
 }
 
 func TestPeerEventsPairUpAcrossTune(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead := c.leader()
 		far, first := c.follower().Status().ID, lead.Tuning()

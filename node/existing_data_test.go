@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +25,7 @@ func TestGroupBeginsWithExistingData(t *testing.T) {
 		applied raft.Index
 	}{"in memory": {}, "database without an index": {durable: true}, "database": {true, 1}} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				existing := &journal{commands: []string{"old", "older"}, last: kind.applied}
 				kept := map[raft.PeerID]*journal{"n1": existing}
 				c := newCluster(t, 1, func(o *node.Options) {
@@ -69,7 +70,7 @@ func TestFounderThatLostItsDiskGetsTheExistingData(t *testing.T) {
 	slow.Test(t)
 	for variant := range 4 {
 		durable, writes := variant%2 == 1, variant/2
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			next := &journal{commands: []string{"old"}}
 			c := newCluster(t, 1, func(o *node.Options) {
 				o.FirstIndex, o.Peers, o.StateMachine = 2, []raft.Peer{peer(1)}, next
@@ -130,7 +131,7 @@ func TestFounderThatLostItsDiskDoesNotPassOffItsEmptyState(t *testing.T) {
 }
 
 func TestWrongWaysToBeginWithExistingData(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 0, nil)
 		for advice, change := range map[string]func(*node.Options){
 			"Options.FirstIndex 2":  func(o *node.Options) { o.FirstIndex = 0 },
@@ -152,7 +153,7 @@ func TestWrongWaysToBeginWithExistingData(t *testing.T) {
 }
 
 func TestFirstIndexThatComesTooLateIsReported(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, log := newCluster(t, 1, nil), &logBuffer{}
 		c.stop("n1")
 		c.change = func(o *node.Options) { o.FirstIndex, o.Logger = 2, slog.New(slog.NewTextHandler(log, nil)) }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -113,8 +114,8 @@ func (c *cluster) failed(n *node.Node, cause string) {
 
 func TestStalledDiskDelaysNothingElse(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, stores := troubledCluster(t, 3, calm)
 		lead := c.leader()
 		id, term := lead.Status().ID, lead.Status().Term
@@ -146,8 +147,8 @@ func TestStalledDiskDelaysNothingElse(t *testing.T) {
 
 func TestWriteErrorFailsOneMember(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, stores := troubledCluster(t, 3, calm)
 		lead := c.leader()
 		id := lead.Status().ID
@@ -168,7 +169,7 @@ func TestWriteErrorFailsOneMember(t *testing.T) {
 }
 
 func TestPanicInStoreAndReadError(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, stores := troubledCluster(t, 1, nil)
 		_, err := c.leader().Apply(within(t, 10*time.Second), number(1))
 		require.NoError(t, err)
@@ -274,8 +275,8 @@ func TestStateMachineFailureFailsOneMember(t *testing.T) {
 // fail after each start until they run a program that can apply it. Nothing is lost.
 func TestPoisonedCommand(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var repaired atomic.Bool
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)
@@ -327,7 +328,7 @@ func TestPoisonedCommand(t *testing.T) {
 }
 
 func TestPanicInDoneFailsTheMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		n.Submit(number(1), func(node.Result, error) { panic("boom") })
@@ -338,7 +339,7 @@ func TestPanicInDoneFailsTheMember(t *testing.T) {
 // TestGoexitInDone: a function given to Submit ends its goroutine, as t.FailNow does. The member
 // fails, and the other functions are called nevertheless.
 func TestGoexitInDone(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		tooLarge, called := make([]byte, 5<<20), make(chan error, 1)
@@ -426,7 +427,7 @@ func endWhileHanging(t *testing.T, fault string) {
 }
 
 func TestStopFromCallbacks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var n atomic.Pointer[node.Node]
 		stopped := make(chan error, 2)
 		c := newCluster(t, 1, func(o *node.Options) {
@@ -449,7 +450,7 @@ func TestStopFromCallbacks(t *testing.T) {
 }
 
 func TestStopWhileTheDiskStalls(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, stores := troubledCluster(t, 1, nil)
 		n := c.leader()
 		resume := stores["n1"].stall()
@@ -498,8 +499,8 @@ func (w *watcher) seen() []string {
 
 func TestWatchers(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		machines := map[raft.PeerID]*watcher{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)
@@ -536,7 +537,7 @@ type deaf struct {
 func (d *deaf) Send(string, []raft.Message) { d.send() }
 
 func TestPanicInTransportFailsTheMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for cause, send := range map[string]func(){
 			"panic in the loop: boom":             func() { panic("boom") },
 			"has ended its goroutine":             runtime.Goexit,
@@ -558,8 +559,8 @@ func TestPanicInTransportFailsTheMember(t *testing.T) {
 
 func TestSlowStateMachineDelaysNothingElse(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)

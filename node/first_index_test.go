@@ -5,11 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -36,8 +36,8 @@ func beginningAt(first raft.Index) func(*node.Options) {
 
 func TestRestoreIntoAYoungerGroupKeepsTheIndexRising(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		old, _, backup := groupWithBackup(t, 1, beginningAt(5000))
 		old.stopAll()
 		c := newCluster(t, 3, func(o *node.Options) { // the padding does not fit in at once
@@ -59,8 +59,8 @@ func TestRestoreIntoAYoungerGroupKeepsTheIndexRising(t *testing.T) {
 
 func TestFirstIndexSparesARestoreItsPadding(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const far = 1 << 50
 		old, _, backup := groupWithBackup(t, 1, beginningAt(far))
 		old.stopAll()
@@ -80,8 +80,8 @@ func TestFirstIndexSparesARestoreItsPadding(t *testing.T) {
 }
 
 func TestFirstIndexAfterACrashBetweenSnapshotAndLog(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, beginningAt(1000))
 		loseLog := func() {
 			c.stop("n1")
@@ -102,8 +102,8 @@ func TestFirstIndexAfterACrashBetweenSnapshotAndLog(t *testing.T) {
 // out tokens after its last backup, so neither terms nor indexes will do.
 func TestFencingTokenOutlastsTheLossOfTheGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var applied raft.Entry
 		record := func(o *node.Options) {
 			o.StateMachine = &journal{before: func(e raft.Entry) { applied = e }}

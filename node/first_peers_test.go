@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -16,7 +16,7 @@ import (
 // TestOtherFirstPeersAtARestart: Options.Peers are ignored with a warning, because the log knows
 // the members.
 func TestOtherFirstPeersAtARestart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.write(c.leader(), 0, 1)
 		c.stop("n1")
@@ -41,8 +41,8 @@ func TestOtherFirstPeersAtARestart(t *testing.T) {
 // first ones, and so it is at a restart.
 func TestLaterMemberStartsWithTheSamePeers(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		log := &logBuffer{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			if o.ID == "n4" {

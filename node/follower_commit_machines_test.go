@@ -3,12 +3,12 @@ package node_test
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -25,7 +25,7 @@ func farApart(t *testing.T, newMachine func() fsm.StateMachine) *regions {
 }
 
 func TestFollowerCommitServesDurableMachines(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := farApart(t, func() fsm.StateMachine { return database{&journal{}} })
 		r.takes("write", 1, 1, 1.15, r.writes(r.follow, 16))
 		require.NoError(t, r.reads(r.lead, node.ReadIndex)())
@@ -43,7 +43,7 @@ func TestFollowerCommitServesKeysAndTrials(t *testing.T) {
 		}
 		return s.Total, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := farApart(t, app.NewMachine)
 		_, err := add.Do(t.Context(), r.follow, -1)
 		require.Error(t, err)

@@ -5,18 +5,18 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // withFollowerCommit runs a test on voters that are 40 ms apart.
 func withFollowerCommit(t *testing.T, voters int, test func(*testing.T, *regions)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, voters, func(o *node.Options) { o.ElectionTimeout, o.FollowerCommit, o.Store = 0, true, &memoryStore{} })
 		r := &regions{c, 40 * time.Millisecond, c.leader(), c.follower()}
 		for id := range c.nodes {

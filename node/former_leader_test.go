@@ -2,11 +2,11 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -33,7 +33,7 @@ func addrOfMember(n *node.Node) string { return string(n.Status().ID) + ":1" }
 
 func TestChangeRightAfterTheRemovalOfTheLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, leader, distant, near := withDistantMember(t)
 		_, err := leader.ChangePeers(within(t, time.Minute), node.Remove(leader.Status().ID))
 		require.NoError(t, err)

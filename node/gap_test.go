@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 )
@@ -64,7 +63,7 @@ func (h leaderLog) Handle(_ context.Context, rec slog.Record) error {
 // TestGapAtHandOver measures how long there is no leader when leadership is handed over: at most the round trip of a
 // vote.
 func TestGapAtHandOver(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &leaderGaps{}
 		c := newMemoryCluster(t, 3, func(o *node.Options) { calm(o); o.Logger = slog.New(leaderLog{r: r}) })
 		c.setLinks(lan)

@@ -2,11 +2,11 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -53,7 +53,7 @@ func TestLostMajorityStartsAgainAfterARecovery(t *testing.T) {
 // Members that return empty, but may bootstrap, try to create the old group again. Their advice must be what helps.
 func TestEmptiedMembersAreAddedAgainAfterARecovery(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		mode := node.BootstrapDefault
 		c := newCluster(t, 3, func(o *node.Options) { o.Bootstrap = mode })
 		survivor, lost := c.nodes["n1"], c.peers[1:]

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
@@ -26,7 +26,7 @@ func TestGroupOf833aa33(t *testing.T) {
 			dir := t.TempDir()
 			unpack(t, "testdata/v0.0.0-833aa33/"+store+".tar.gz", dir)
 			for commands := 40; commands <= 41; commands++ { // the second start finds them migrated
-				bubble.Test(t, func(t *testing.T) { continueOldGroup(t, dir, store, commands) })
+				synctest.Test(t, func(t *testing.T) { continueOldGroup(t, dir, store, commands) })
 			}
 		})
 	}

@@ -2,11 +2,11 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -14,7 +14,7 @@ import (
 // TestGroupsShareATransport: each process runs a member of two groups. They have their own leaders
 // and states, and one group works on while a member of the other is stopped.
 func TestGroupsShareATransport(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		first := newCluster(t, 3, nil)
 		second := &cluster{t: t, nodes: map[raft.PeerID]*node.Node{}}
 		machines := map[raft.PeerID]*journal{}

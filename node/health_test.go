@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -43,7 +43,7 @@ func (halfConnected) KeepConnected(raft.GroupID, []raft.Peer) {}
 func (halfConnected) CertificateExpires() time.Time { return time.Time{} }
 
 func TestHealthOfAnIdleGroupWithoutStreamsForEntries(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
 		c := newCluster(t, 3, func(o *node.Options) { o.Transport = halfConnected{o.Transport, &broken} })
 		leader := c.leader()
@@ -67,7 +67,7 @@ func TestHealthOfAnIdleGroupWithoutStreamsForEntries(t *testing.T) {
 }
 
 func TestHealthWhileAMemberReplays(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		leader, id := c.leader(), c.follower().Status().ID
 		for range 20 {
@@ -93,7 +93,7 @@ func TestHealthWhileAMemberReplays(t *testing.T) {
 }
 
 func TestHealthOfALoneMemberThatHangs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { time.Sleep(10 * electionTimeout) }}
 		}).leader()
@@ -122,7 +122,7 @@ func TestTimeMovesOnAfterClocksWereAhead(t *testing.T) {
 			}
 		}
 		var ahead time.Duration
-		bubble.Test(t, func(t *testing.T) { // the clock of each bubble begins in 2000
+		synctest.Test(t, func(t *testing.T) { // the clock of each bubble begins in 2000
 			time.Sleep(10 * 365 * 24 * time.Hour)
 			n, write := start(t)
 			ahead = write()
@@ -131,7 +131,7 @@ func TestTimeMovesOnAfterClocksWereAhead(t *testing.T) {
 				require.NoError(t, err)
 			}
 		})
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n, write := start(t)
 			before := write()
 			require.GreaterOrEqual(t, before, ahead)

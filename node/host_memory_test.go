@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/engine"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -28,7 +28,7 @@ const (
 
 func TestRestartedHostKeepsToItsBudget(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir, link := t.TempDir(), transport.NewNetwork(1).Transport("a:1")
 		defer link.Close()
 		start := func(gate chan struct{}) (h *Host, members []*Node, before cost) {
@@ -75,7 +75,7 @@ func firstOfEach(members []*Node) (first []*Node) {
 
 func TestHostThatCatchesUpKeepsToItsBudget(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, gate := newScales(t), make(chan struct{})
 		defer close(gate)
 		*s.hosts[2].runtime.CacheBudget() = *engine.NewBudget(smallBudget)
@@ -117,7 +117,7 @@ func (s *scales) exhaust(gate chan struct{}) (members []*Node) {
 // The budget adds no timer, so in virtual time a healthy group beside stuck ones applies and replicates at once.
 func TestLeaderOnAnExhaustedHostServesALaggingFollower(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, gate := newScales(t), make(chan struct{})
 		defer close(gate)
 		s.exhaust(gate)
@@ -143,7 +143,7 @@ func TestLeaderOnAnExhaustedHostServesALaggingFollower(t *testing.T) {
 
 func TestStoppedGroupsReturnTheirShareOfTheBudget(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, gate := newScales(t), make(chan struct{})
 		defer close(gate)
 		for _, n := range s.exhaust(gate) {
@@ -158,7 +158,7 @@ func TestStoppedGroupsReturnTheirShareOfTheBudget(t *testing.T) {
 // Small commands overdraw the budget soonest, because each is charged several times its size.
 func TestShortBudgetAddsNoWaitToARestart(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir, link := t.TempDir(), transport.NewNetwork(1).Transport("a:1")
 		defer link.Close()
 		run := func(budget int64, commands int) time.Duration {

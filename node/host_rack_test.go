@@ -7,12 +7,12 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -42,7 +42,7 @@ const rackSegment = 64 << 10
 
 // inRack runs a test in virtual time, with that many Hosts.
 func inRack(t *testing.T, hosts int, test func(*testing.T, *rack), change ...func(*box)) {
-	bubble.Test(t, func(t *testing.T) { test(t, newRack(t, hosts, change...)) })
+	synctest.Test(t, func(t *testing.T) { test(t, newRack(t, hosts, change...)) })
 }
 
 func newRack(t testing.TB, hosts int, change ...func(*box)) *rack {

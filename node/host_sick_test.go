@@ -8,21 +8,21 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
 	hosts "github.com/jraft-go/jraft/internal/hosttest/fleet"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func inFleet(t *testing.T, test func(*testing.T, *hosts.Fleet)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) { test(t, hosts.New(t)) })
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { test(t, hosts.New(t)) })
 }
 
 // A returning member copies 3 MiB while newer snapshots keep appearing.

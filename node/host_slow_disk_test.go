@@ -6,13 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/engine"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -35,7 +35,7 @@ func TestHostWhoseDiskStallsKeepsToItsBudget(t *testing.T) {
 	slow.Test(t)
 	for _, leader := range []int{0, 2} {
 		t.Run(fmt.Sprint("leaders on Host ", leader), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				const groups, commands = 8, 100
 				s := newScales(t)
 				budget := s.hosts[2].runtime.UnwrittenBudget()
@@ -80,7 +80,7 @@ func TestHostWhoseDiskStallsKeepsToItsBudget(t *testing.T) {
 
 func TestReadersOfTheLogAreChargedToTheBudget(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const commands = 200
 		s, gate := newScales(t), make(chan struct{})
 		budget := s.hosts[0].runtime.CacheBudget()

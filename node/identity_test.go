@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -25,8 +25,8 @@ type site struct {
 
 // onSite runs a test on a group that has applied the command "old".
 func onSite(t *testing.T, size int, test func(*testing.T, *site)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		s := &site{}
 		s.cluster = newCluster(t, size, func(o *node.Options) {
 			o.ElectionTimeout, o.Bootstrap, o.StrictMembership = time.Second, s.bootstrap, s.strict

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -28,9 +29,9 @@ func backupOfTen(t *testing.T) []byte {
 
 func TestImportWorksWhereverStartDoes(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
+	t.Parallel()
 	var backup []byte
-	bubble.Test(t, func(t *testing.T) { backup = backupOfTen(t) })
+	synctest.Test(t, func(t *testing.T) { backup = backupOfTen(t) })
 	holding := func(name string) func(*testing.T, *node.Options) {
 		return func(t *testing.T, o *node.Options) {
 			dir := filepath.Join(o.Dir, name)

@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -64,7 +65,7 @@ func TestInstallAdaptsToTheLatencyOfWrites(t *testing.T) {
 func TestAddingAMemberDoesNotSlowItsOwnInstall(t *testing.T) {
 	slow.Test(t)
 	const mebibytes = 24
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, _ := withCutLog(t, func(o *node.Options) {
 			o.StateMachine, o.Store = &journal{ballast: mebibytes << 20}, &slowDisk{}
 		})

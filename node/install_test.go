@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -92,8 +93,8 @@ func (c *cluster) startWithCarrier(id raft.PeerID, gate func(context.Context, in
 }
 
 func TestFollowerInstallsSnapshot(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
 		term := lead.Status().Term
 		n, counted := c.startWithCarrier(id, func(_ context.Context, begun int64) {
@@ -118,8 +119,8 @@ func TestFollowerInstallsSnapshot(t *testing.T) {
 
 func TestInstallProgress(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
 		stuck := make(chan struct{})
 		n, _ := c.startWithCarrier(id, stuckAfter(4, stuck))
@@ -151,8 +152,8 @@ func TestInstallProgress(t *testing.T) {
 
 func TestReceiverRestartsMidway(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _, id := withStoppedFollower(t, nil)
 		stuck := make(chan struct{})
 		n, first := c.startWithCarrier(id, stuckAfter(4, stuck))
@@ -170,8 +171,8 @@ func TestReceiverRestartsMidway(t *testing.T) {
 
 func TestSourceStopsMidway(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
 		var other *node.Node
 		for _, n := range c.nodes {
@@ -210,8 +211,8 @@ func TestSourceStopsMidway(t *testing.T) {
 // trying.
 func TestInstallWithoutReplies(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
 		var logs logBuffer
 		before, open := c.change, atomic.Bool{}
@@ -244,7 +245,7 @@ func (d dropping) Call(ctx context.Context, addr string, r *transport.Request) (
 
 func TestThrottle(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
+	t.Parallel()
 	const rate = 4 << 20
 	for name, change := range map[string]func(o *node.Options, receiver bool){
 		"receiver": func(o *node.Options, receiver bool) {
@@ -279,7 +280,7 @@ func TestThrottle(t *testing.T) {
 
 func TestInstallFails(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
+	t.Parallel()
 	for name, fail := range map[string]func(fsm.SnapshotReader) error{
 		"error": func(fsm.SnapshotReader) error { return errors.New("poisoned") },
 		"panic": func(fsm.SnapshotReader) error { panic("poisoned") },
@@ -307,8 +308,8 @@ func TestInstallFails(t *testing.T) {
 // TestStopDuringRestore stops a member whose state machine never finishes reading a snapshot.
 func TestStopDuringRestore(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		entered := make(chan struct{})
 		var greedy atomic.Bool
 		c, _, id := withStoppedFollower(t, func(o *node.Options) {
@@ -356,8 +357,8 @@ func (s sieve) Send(addr string, msgs []raft.Message) {
 // snapshot is of the same term.
 func TestWaitersAtInstall(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var to atomic.Pointer[string]
 		c := newCluster(t, 3, func(o *node.Options) {
 			snapshotsOnRequest(o)
@@ -395,8 +396,8 @@ func TestWaitersAtInstall(t *testing.T) {
 // is damaged.
 func TestDamagedSnapshotIsReplaced(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
 		meta := lead.Status().Snapshot
 		c.damage(lead.Status().ID, meta.Last)
@@ -407,7 +408,7 @@ func TestDamagedSnapshotIsReplaced(t *testing.T) {
 }
 
 func TestSlowCommandIsBlamedOnTheInstall(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c, _, id := withStoppedFollower(t, nil)
 		c.log = slog.New(slog.NewTextHandler(&log, nil))

@@ -4,11 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -16,7 +16,7 @@ import (
 // This file tests what programs meet whose members join one by one.
 
 func TestMemberMayAskToBeAddedAtEachStart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)
 		n := c.nodes["n1"]
 		priority := func(ch node.Change) int {
@@ -33,7 +33,7 @@ func TestMemberMayAskToBeAddedAtEachStart(t *testing.T) {
 }
 
 func TestAdminCallsSayWhyThereIsNoLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)
 		c.leader()
 		says := func(n *node.Node, why string) {
@@ -56,7 +56,7 @@ func TestAdminCallsSayWhyThereIsNoLeader(t *testing.T) {
 }
 
 func TestRefusedChangeIsNotLoggedAsAnotherOne(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newMemoryCluster(t, 3, func(o *node.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		c.leader()
@@ -75,7 +75,7 @@ func TestRefusedChangeIsNotLoggedAsAnotherOne(t *testing.T) {
 }
 
 func TestCanceledChangeOnAFollowerDoesNotDenyTheLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)
 		follower := c.follower()
 		for _, after := range []time.Duration{electionTimeout / 2, 3 * electionTimeout / 2} {
@@ -90,7 +90,7 @@ func TestCanceledChangeOnAFollowerDoesNotDenyTheLeader(t *testing.T) {
 
 // Programs retry on raft.ErrNoLeader, which also stands for a leader that does not reply.
 func TestTimeoutWithoutTheLeadersReplyIsErrNoLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)
 
 		_, err := c.follower().ChangePeers(within(t, electionTimeout/2), node.Add(peer(4))) // n4 does not run
@@ -103,7 +103,7 @@ func TestTimeoutWithoutTheLeadersReplyIsErrNoLeader(t *testing.T) {
 }
 
 func TestOnlyVotersMayChangeTheGroup(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)
 		c.changed(c.leader(), node.AddLearner(c.join(4)...))
 		learner := c.nodes["n4"]

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -37,7 +37,7 @@ func TestLateRetryGetsTheFirstResultOnEveryMember(t *testing.T) {
 	type unregistered struct{ ID int }
 	errEmpty := errors.New("no job is ready")
 	results := map[string]any{"job": unregistered{7}, "refuse": fmt.Errorf("queue a: %w", errEmpty)}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.StateMachine = answering{&journal{}, results} })
 		ctx, lead, expires := within(t, time.Hour), c.leader(), time.Now().Add(2*time.Minute)
 		once := map[string][]node.ApplyOption{}
@@ -88,7 +88,7 @@ func TestResultThatCantBeStoredIsLoggedOnce(t *testing.T) {
 	require.NoError(t, err)
 	defer log.Close()
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = answering{&journal{}, map[string]any{"a": result.Interface()}}
 			o.Logger = slog.New(slog.NewTextHandler(log, nil))

@@ -2,11 +2,11 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -14,8 +14,8 @@ import (
 
 func TestReusedAndExpiredKeysHaveTheirOwnErrors(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		n := newMemoryCluster(t, 1, nil).leader()
 		apply := func(command, key string, expires time.Time) error {
 			_, err := n.Apply(within(t, 10*time.Second), []byte(command), node.OnceByKey(key, expires))

@@ -5,11 +5,11 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
@@ -39,8 +39,8 @@ func boltStores(t *testing.T) func(*node.Options) {
 // which first has to take one.
 func TestDamagedSnapshotCostsAnInstall(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		stores := boltStores(t)
 		c := newCluster(t, 3, func(o *node.Options) {
 			snapshotsOnRequest(o)
@@ -84,8 +84,8 @@ func (r *refusing) Verify(last raft.LogID) error {
 // TestTemporaryErrorAtStart: a temporary error is not reported as damage. The snapshot is not
 // skipped, and the next start works.
 func TestTemporaryErrorAtStart(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 50)
 		c.snapshot(c.leader())

@@ -4,18 +4,18 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // A peer whose certificate names the wrong host can connect, but can't be connected to.
 func TestNoLeaderNamesVoterThatIsHeardButUnreachable(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
 		stores := map[raft.PeerID]*memoryStore{"n1": {}, "n2": {}, "n3": {}, "n4": {}}
 		c := newCluster(t, 4, func(o *node.Options) {

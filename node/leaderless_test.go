@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -19,7 +19,7 @@ import (
 
 func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		stores := map[raft.PeerID]*memoryStore{}
 		c := newCluster(t, 4, func(o *node.Options) {
@@ -56,7 +56,7 @@ func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
 }
 
 func TestSurvivorNamesTheVotersThatHaveLostTheirLogs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.write(c.leader(), 0, 1)
 		c.converge()
@@ -74,7 +74,7 @@ func TestSurvivorNamesTheVotersThatHaveLostTheirLogs(t *testing.T) {
 }
 
 func TestEmptyMemberOfAHostNamesTheDefaultMode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork(1).Transport("n1:1")
 		defer network.Close()
 		h, err := node.NewHost(node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: network, Logger: logtest.Logger(t)})
@@ -92,7 +92,7 @@ func TestEmptyMemberOfAHostNamesTheDefaultMode(t *testing.T) {
 // TestMembersSayThatALeaseDelaysTheElection restarts a group just after its election timeout was lowered. All voters
 // run, so none of them may be reported as silent.
 func TestMembersSayThatALeaseDelaysTheElection(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stores := map[raft.PeerID]*memoryStore{"n1": {}, "n2": {}, "n3": {}}
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.ElectionTimeout, o.Store, o.LeaseReads = time.Second, stores[o.ID], true
@@ -126,7 +126,7 @@ func TestMembersSayThatALeaseDelaysTheElection(t *testing.T) {
 
 func TestMembersSayThatOnlyVotersWithNeverLeaderAreUp(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		stores := map[raft.PeerID]*memoryStore{"n1": {}, "n2": {}, "n3": {}}
 		c := newCluster(t, 3, func(o *node.Options) {

@@ -65,7 +65,7 @@ func TestLongLeadershipsNeverOverlap(t *testing.T) {
 // disturbLeaders cuts leaders off, hangs their state machines and transfers leadership, in virtual
 // time.
 func disturbLeaders(t *testing.T, rounds int) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var hung sync.Map // of the gates of members whose state machine does not return
 		c := newCluster(t, 3, func(o *node.Options) {
 			id := o.ID
@@ -124,7 +124,7 @@ func disturbLeaders(t *testing.T, rounds int) {
 }
 
 func TestWhileLeading(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.ElectionTimeout, o.Store = time.Second, &memoryStore{}
 		})
@@ -196,7 +196,7 @@ func (h hungLog) Enabled(context.Context, slog.Level) bool {
 // TestWorkEndsAlthoughTheMemberHangs: a leader that hangs in its logger is replaced, and must not
 // need its loop to notice that.
 func TestWorkEndsAlthoughTheMemberHangs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gates := map[raft.PeerID]chan struct{}{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			gates[o.ID] = make(chan struct{}, 1)

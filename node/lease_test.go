@@ -3,11 +3,11 @@ package node_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -33,7 +33,7 @@ func (c *cluster) delayMessages() {
 }
 
 func TestLeaseReads(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := leasedGroup(t)
 		lead := c.leader()
 		time.Sleep(time.Second)
@@ -67,7 +67,7 @@ func TestLeaseReads(t *testing.T) {
 }
 
 func TestMaxStale(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.ElectionTimeout, o.Store = time.Second, &memoryStore{}
 		})
@@ -99,7 +99,7 @@ func TestMaxStale(t *testing.T) {
 
 // Nobody tells a removed member how fresh it is, so a bound can't be kept, whatever the mode.
 func TestMaxStaleOnARemovedMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)
 		c.leader()
 		f := c.follower()
@@ -119,7 +119,7 @@ func TestMaxStaleOnARemovedMember(t *testing.T) {
 }
 
 func TestReadsWithoutMessagesDoNotAllocate(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.LeaseReads, o.ElectionTimeout = true, 10*time.Second
 		})
@@ -139,7 +139,7 @@ func TestReadsWithoutMessagesDoNotAllocate(t *testing.T) {
 
 // A crash of the leader costs a group with leases an election timeout, and a transfer nothing.
 func TestFailoverWithLeases(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := leasedGroup(t)
 		old := c.leader().Status().Leader
 		time.Sleep(time.Second)

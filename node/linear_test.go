@@ -10,13 +10,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -134,8 +134,8 @@ func TestEveryCommandCompletesOnceWhenLeadersAreCutOff(t *testing.T) {
 // forwarding member has applied the command.
 func TestForwardedOverLossyLinks(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead, f := c.leader(), c.follower()
 		from, to := string(lead.Status().ID)+":1", string(f.Status().ID)+":1"

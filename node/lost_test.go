@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -102,8 +103,8 @@ func TestLostDirectory(t *testing.T) {
 // so, and has its vote back when it is up to date.
 func TestRolledBackMemberRegainsItsVote(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		log := &logBuffer{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)
@@ -146,8 +147,8 @@ func TestRolledBackMemberRegainsItsVote(t *testing.T) {
 const awaitsVoters = "first election of this group waits for voters"
 
 func TestVotersThatStartAMomentApartCauseNoWarning(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		log := &logBuffer{}
 		c := newCluster(t, 1, func(o *node.Options) {
 			calm(o)
@@ -168,8 +169,8 @@ func TestVotersThatStartAMomentApartCauseNoWarning(t *testing.T) {
 // missing, and after a while continues without it. If there is no majority, ResetPeers helps.
 func TestFirstElectionWaitsForEveryVoter(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		log := &logBuffer{}
 		c := newCluster(t, 1, func(o *node.Options) {
 			calm(o)

@@ -8,18 +8,18 @@ import (
 	"runtime/debug"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 )
 
 // This test changes a limit of the whole process, so it must not run in parallel with others.
 func TestMemberWarnsBeforeMemoryRunsOut(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		var snapshotBytes int
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
@@ -68,7 +68,7 @@ func TestMemberWarnsBeforeMemoryRunsOut(t *testing.T) {
 }
 
 func TestMemberLogsItsProgressWhileItLoads(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		var pause time.Duration
 		c := newCluster(t, 1, func(o *node.Options) {

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -25,7 +24,7 @@ func (d *slowDisk) Write(batch []logmanager.Write) error {
 
 // TestMetrics runs a group in which everything takes a known time.
 func TestMetrics(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.ElectionTimeout, o.Store, o.MaxCommandBytes = time.Second, &slowDisk{}, 10
@@ -107,7 +106,7 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestMetricsCountElectionsAndFailures(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.Store, o.MaxCommandBytes, o.MaxPendingBytes = &memoryStore{}, 10, 100
 		})

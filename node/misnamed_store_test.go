@@ -5,10 +5,10 @@ import (
 	"io"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -31,7 +31,7 @@ func withUnnamedStore(t *testing.T, cluster string) node.Options {
 }
 
 func TestBackupsHaveTheNamesOfTheMemberAndNotOfItsStore(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start := func(o node.Options) (*node.Node, []byte) {
 			n, err := node.Start(o)
 			require.NoError(t, err)

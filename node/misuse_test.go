@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -16,8 +16,8 @@ import (
 // TestNilArguments: a call with a nil option, reader or writer fails and changes nothing, and the
 // member continues.
 func TestNilArguments(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, calm)
 		n, voters := c.leader(), c.peers
 		for _, tc := range []struct {

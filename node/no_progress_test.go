@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -194,7 +193,7 @@ func TestNoProgressUnderFaults(t *testing.T) {
 
 func TestInstallFromASilentSourceIsReported(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, _, id := withStoppedFollower(t, nil)
 		var isSilent atomic.Bool
 		isSilent.Store(true)
@@ -223,7 +222,7 @@ func (throttledSource) Call(context.Context, string, *transport.Request) ([]byte
 
 func TestWaitForTheSourcesRateLimitIsNoStall(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, _, id := withStoppedFollower(t, nil)
 		usual := c.change
 		c.change = func(o *node.Options) { usual(o); o.Transport = throttledSource{o.Transport} }
@@ -248,7 +247,7 @@ func (s ownWriterStore) Create(meta raft.SnapshotMeta) (snapshot.Writer, error) 
 
 func TestSaveIntoOwnStoreIsReportedLater(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(o *node.Options) {
 			store, err := snapshot.OpenMemory(snapshot.Options{Cluster: o.Cluster, Group: "default", Peer: o.ID})
 			require.NoError(t, err)
@@ -272,7 +271,7 @@ func TestSaveIntoOwnStoreIsReportedLater(t *testing.T) {
 
 func TestHostReportsTheHungSaveOfAnIdleGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		self, lines, thaw := peerNamed("n1"), &logBuffer{}, make(chan struct{})
 		link := transport.NewNetwork(1).Transport(self.Addr)
 		defer link.Close()

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -29,8 +29,8 @@ func refused(t *testing.T, err error, is error, o raft.Outcome) {
 }
 
 func TestEveryMemberTakesCommandsAndReads(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		for i, p := range c.peers {
 			n := c.nodes[p.ID]
@@ -52,8 +52,8 @@ func TestEveryMemberTakesCommandsAndReads(t *testing.T) {
 }
 
 func TestRestartRecovers(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		for _, size := range []int{1, 3} {
 			c := newCluster(t, size, calm)
 			for i := range 20 {
@@ -76,8 +76,8 @@ func TestRestartRecovers(t *testing.T) {
 }
 
 func TestReadOptions(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		r, err := c.leader().Apply(within(t, 10*time.Second), number(1))
 		require.NoError(t, err)
@@ -106,8 +106,8 @@ func TestReadOptions(t *testing.T) {
 }
 
 func TestApplyOptions(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		lead, f := c.leader(), c.follower()
 		_, err := f.Apply(within(t, 10*time.Second), number(1), node.NoForward())
@@ -129,7 +129,7 @@ func TestApplyOptions(t *testing.T) {
 }
 
 func TestTooLarge(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) { o.MaxCommandBytes, o.MaxPendingBytes = 1000, 1000 })
 		n := c.leader()
 		_, err := n.Apply(within(t, 10*time.Second), make([]byte, 1001))
@@ -146,7 +146,7 @@ func TestTooLarge(t *testing.T) {
 }
 
 func TestCommandBeyondPendingLimitFailsAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { <-gate }}
@@ -174,7 +174,7 @@ func TestCommandBeyondPendingLimitFailsAtOnce(t *testing.T) {
 }
 
 func TestContextEnds(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { <-gate }}
@@ -211,8 +211,8 @@ func TestContextEnds(t *testing.T) {
 
 func TestSubmitFromDone(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		for _, n := range []*node.Node{c.leader(), c.follower()} {
 			const chain = 50
@@ -235,7 +235,7 @@ func TestSubmitFromDone(t *testing.T) {
 }
 
 func TestSubmitFromStateMachine(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var n atomic.Pointer[node.Node]
 		var once sync.Once
 		echoed := make(chan error, 1)
@@ -255,7 +255,7 @@ func TestSubmitFromStateMachine(t *testing.T) {
 }
 
 func TestDirectoryHasOneMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		o := c.options("n1")
 		_, err := node.Start(o)
@@ -278,7 +278,7 @@ func TestDirectoryHasOneMember(t *testing.T) {
 }
 
 func TestRegistrationFails(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		o := c.options("n1")
 		o.Dir = t.TempDir()
@@ -340,7 +340,7 @@ func TestStartFails(t *testing.T) {
 }
 
 func TestWaitsToBeAdded(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Peers = nil })
 		n := c.nodes["n1"]
 		require.Equal(t, node.Learner, n.Status().Role)
@@ -354,8 +354,8 @@ func TestWaitsToBeAdded(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		lead := c.leader()
 		r, err := lead.Apply(within(t, 10*time.Second), number(1))
@@ -490,8 +490,8 @@ func TestValidate(t *testing.T) {
 }
 
 func TestLearnerFollows(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 2, func(o *node.Options) {
 			calm(o)
 			o.Peers, o.Learners = o.Peers[:1], o.Peers[1:]

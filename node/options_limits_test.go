@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -23,7 +22,7 @@ import (
 // The suite test/options tries many values of each option. These tests cover what one value on all members can't show.
 
 func TestHostWarnsOnceForAllGroups(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		link := transport.NewNetwork(1).Transport("n1:1")
 		defer link.Close()
@@ -77,7 +76,7 @@ func limitedGroup(t *testing.T, change func(*node.Options)) []*node.Node {
 }
 
 func TestErrorsOfLargeCommands(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		follower := limitedGroup(t, func(o *node.Options) {
 			o.MaxCommandBytes = 2000
 			if o.ID == "n1" {
@@ -113,7 +112,7 @@ func longPeers(n int) (peers []raft.Peer) {
 
 func TestConfigurationAboveTheLimitIsRefused(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		all := limitedGroup(t, func(o *node.Options) { o.Labels = map[string]string{"zone": "a"} })
 		change := func(c node.Change) error {
 			_, err := all[1].ChangePeers(within(t, time.Minute), c)
@@ -141,7 +140,7 @@ func TestConfigurationAboveTheLimitIsRefused(t *testing.T) {
 }
 
 func TestConfigurationMustFitIntoAMessage(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leader := limitedGroup(t, func(o *node.Options) {
 			o.Transport, o.MaxCommandBytes, o.Replication.BatchBytes = sized{o.Transport, 2000}, 1000, 1000
 		})[0]
@@ -155,7 +154,7 @@ func TestConfigurationMustFitIntoAMessage(t *testing.T) {
 }
 
 func TestFirstPeersAboveTheLimit(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		link := transport.NewNetwork(1).Transport("n1:1")
 		defer link.Close()
@@ -188,7 +187,7 @@ func TestFirstPeersAboveTheLimit(t *testing.T) {
 
 // The log since the older snapshot may have four times TrailingBytes, which must not overflow.
 func TestLargestTrailingBytesKeepsTheLogOfAnOlderSnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leader := limitedGroup(t, func(o *node.Options) {
 			o.Snapshot = node.SnapshotPolicy{TrailingEntries: -1, TrailingBytes: math.MaxInt64}
 		})[0]
@@ -208,7 +207,7 @@ func TestLargestTrailingBytesKeepsTheLogOfAnOlderSnapshot(t *testing.T) {
 }
 
 func TestPingsFollowALoweredTimeout(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		all := limitedGroup(t, func(*node.Options) {})
 		// The leader is raised last, and lowered first.
 		for _, n := range slices.Backward(all) {
@@ -228,7 +227,7 @@ func TestPingsFollowALoweredTimeout(t *testing.T) {
 // A program gives one member an endless timeout, so that this member never campaigns. An overflow would make the member
 // spin, which stops the virtual time.
 func TestEndlessTimeoutsOnOneMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		all := limitedGroup(t, func(o *node.Options) {
 			if o.ID == "n3" {
 				o.ElectionTimeout, o.SuspicionTimeout, o.HangTimeout = math.MaxInt64, math.MaxInt64, math.MaxInt64

@@ -4,12 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -43,7 +43,7 @@ func TestCompactedLogRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
 	for name, reelects := range map[string]bool{"without a configuration": false, "that ends with a configuration": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := program{log: boltLog} // it compacts single entries
 				own, other := compactedGroup(t, p, 1), compactedGroup(t, p, 10)
 				if reelects {
@@ -79,7 +79,7 @@ func TestYoungLogRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
 
 func TestLogAndSnapshotsStartBesideTheRecordOfAnotherGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := program{log: boltLog}
 		own, other := compactedGroup(t, p, 1), compactedGroup(t, p, 10)
 
@@ -93,7 +93,7 @@ func TestLogAndSnapshotsStartBesideTheRecordOfAnotherGroup(t *testing.T) {
 // Only the stores are emptied, and the group is bootstrapped again. A kill then keeps the record from being brought up to date.
 func TestNewGroupStartsBesideTheRecordOfItsPredecessor(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := program{log: boltLog}
 		d := compactedGroup(t, p, 10)
 		record := filepath.Join(d.dir("n1"), "raft-stores")
@@ -171,7 +171,7 @@ func compactedHost(t *testing.T, commands int) *deployment {
 
 func TestHostRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		own, other := compactedHost(t, 6), compactedHost(t, 8)
 
 		exchange(t, own, other, "groups")
@@ -192,7 +192,7 @@ func TestHostRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
 // That happens if a release that keeps no such hints has replaced the group.
 func TestHostStartsBesideTheHintOfAnotherGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		own, other := compactedHost(t, 2), compactedHost(t, 2)
 
 		exchange(t, own, other, "commit-index")
@@ -206,7 +206,7 @@ func TestHostStartsBesideTheHintOfAnotherGroup(t *testing.T) {
 // Both groups have the same terms and indexes, so the other group's snapshot seems to continue the learner's log.
 func TestLearnerRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		run := func(d *deployment, commands int) error {
 			var members []*node.Node
 			for _, id := range []raft.PeerID{"n2", "n1"} {

@@ -3,11 +3,11 @@ package node_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -22,7 +22,7 @@ func (onAllInterfaces) Addr() string { return "0.0.0.0:1" }
 // No member has moved. A member takes itself for a copy only if its transport can't tell it otherwise.
 func TestGroupRestartsWithOutdatedPeers(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.write(c.leader(), 0, 1)
 		outdated := []raft.Peer{{ID: "n1", Addr: "old1:1"}, {ID: "n2", Addr: "old2:1"}, {ID: "n3", Addr: "old3:1"}}

@@ -3,11 +3,11 @@ package node_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -100,7 +100,7 @@ func TestOwnStoreMayEndAnInstallationInCommitOrInClose(t *testing.T) {
 	slow.Test(t)
 	for name, unlocksInCommit := range map[string]bool{"Commit": true, "Close": false} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				store := &lockingStore{unlocksInCommit: unlocksInCommit}
 				c, lag := withStoreOnFollower(t, store)
 
@@ -136,7 +136,7 @@ func TestCommitOfOwnStoreIsReportedLater(t *testing.T) {
 	slow.Test(t)
 	for _, work := range []string{"saving", "installing"} {
 		t.Run(work, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, lag := withStoreOnFollower(t, &lockingStore{commitTime: 17 * time.Minute})
 				n := c.nodes["n3"]
 				if work == "saving" {
@@ -168,7 +168,7 @@ func (brokenServingStore) Serve(time.Duration, []byte, []byte) ([]byte, error) {
 // TestPanicInServeFailsOneMember: Serve runs on a goroutine of the transport, where the program can't recover.
 func TestPanicInServeFailsOneMember(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			snapshotsOnRequest(o)
 			o.Snapshot.Keep, o.Store = 1, &memoryStore{}
@@ -198,7 +198,7 @@ func TestPanicInServeFailsOneMember(t *testing.T) {
 // Bytes runs on a goroutine of its own, beside the other methods of the installation.
 func TestPanicInBytesFailsOneMember(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		store := &lockingStore{commitTime: time.Second, panicsInBytes: true}
 		c, lag := withStoreOnFollower(t, store)
 

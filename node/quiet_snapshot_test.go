@@ -3,18 +3,18 @@ package node_test
 import (
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 )
 
 func TestQuietGroupCanBeReadAndExportedWithoutAQuorum(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, func(o *node.Options) {
 			o.ElectionTimeout, o.HeartbeatInterval = 3*time.Second, time.Second
 		})

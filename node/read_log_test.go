@@ -6,12 +6,12 @@ import (
 	"iter"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -51,7 +51,7 @@ func (j *batchedJournal) ApplyBatch(b *fsm.Batch) error {
 }
 
 func TestReadLogHasWhatTheStateMachineWasGiven(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			if o.ID == "n2" {
 				o.StateMachine = &batchedJournal{}
@@ -85,7 +85,7 @@ func TestReadLogHasWhatTheStateMachineWasGiven(t *testing.T) {
 }
 
 func TestReadLogEndsAtARestoreOrACompaction(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Snapshot.Keep = 1 })
 		n := c.leader()
 		applyText(t, n, "a")
@@ -122,7 +122,7 @@ func (s *laggingStore) Write(batch []logmanager.Write) error {
 }
 
 func TestFollowLogWaitsForCommandsAndForTheDisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stores := map[raft.PeerID]*laggingStore{"n1": {}, "n2": {}, "n3": {}}
 		c := newCluster(t, 3, func(o *node.Options) { o.Store = stores[o.ID] })
 		lead, n := c.leader(), c.follower()
@@ -157,7 +157,7 @@ func (s *readCountingStore) Read(g raft.GroupID, lo, hi raft.Index, maxBytes int
 }
 
 func TestFollowLogCopiesNewCommandsFromMemory(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		store := &readCountingStore{}
 		n := newCluster(t, 1, func(o *node.Options) { o.Store = store }).leader()
 		from := applyText(t, n, "old") + 1
@@ -185,7 +185,7 @@ func TestFollowLogCopiesNewCommandsFromMemory(t *testing.T) {
 }
 
 func TestPageOfReadLogReadsLittleMore(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		store := &readCountingStore{}
 		n := newCluster(t, 1, func(o *node.Options) { o.Store = store }).leader()
 		from := applyText(t, n, "first")

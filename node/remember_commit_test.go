@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -19,8 +19,8 @@ func remembering(o *node.Options) { o.RememberCommit = true }
 
 // afterLostQuorum runs a test on a stopped group of three, in which n1 has acknowledged 100 writes.
 func afterLostQuorum(t *testing.T, test func(*testing.T, *cluster)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, remembering)
 		c.write(c.leader(), 0, 99)
 		_, err := c.nodes["n1"].Apply(within(t, time.Minute), number(99))

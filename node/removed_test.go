@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -47,8 +47,8 @@ var groupCalls = map[string]func(context.Context, *node.Node) error{
 // calls on that member fail, until it is added again.
 func TestRemovedMemberRefusesCalls(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		n := c.follower()
 		id := n.Status().ID
@@ -92,8 +92,8 @@ func follows(leader *node.Node, id raft.PeerID) bool {
 // TestRemovalEndsWaiting: a member is removed while it is cut off, and callers wait there for a
 // leader. They are refused as soon as the member learns of its removal.
 func TestRemovalEndsWaiting(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		n := c.follower()
 		id := n.Status().ID
@@ -121,7 +121,7 @@ func TestRemovalEndsWaiting(t *testing.T) {
 
 // TestCallsOnAJoinerWaitUntilItIsAdded: calls on a member that was never in the group wait until it is added.
 func TestCallsOnAJoinerWaitUntilItIsAdded(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.join(2)
 		result := make(chan error, 1)

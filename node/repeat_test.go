@@ -2,11 +2,11 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -16,7 +16,7 @@ import (
 // leader removes n6 for another caller. Then the follower, which is still waiting, repeats its
 // request. It must not add n6 again.
 func TestRepeatedChangeUndoesNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, calm)
 		first, asker := c.leader(), c.follower()
 		firstAddr, askerAddr := string(first.Status().ID)+":1", string(asker.Status().ID)+":1"

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -22,7 +22,7 @@ const replayTime = 20 * time.Second
 // and from now on applies every command but "quick" slowly.
 func withReplayingFavorite(t *testing.T, test func(*testing.T, *cluster), options ...func(*node.Options)) {
 	const entries = 100
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.Peers = slices.Clone(o.Peers)

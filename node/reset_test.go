@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -44,8 +44,8 @@ func firstNeverLeads(peers []raft.Peer) []raft.Peer {
 
 func TestResetPeers(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		lead := c.leader()
 		c.write(lead, 0, 20)
@@ -91,8 +91,8 @@ func TestResetPeers(t *testing.T) {
 
 func TestResetPeersWithOtherSurvivor(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, nil)
 		c.write(c.leader(), 0, 10)
 		c.converge()
@@ -108,8 +108,8 @@ func TestResetPeersWithOtherSurvivor(t *testing.T) {
 
 func TestRecover(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, snapshotsOnRequest)
 		lead := c.leader()
 		c.write(lead, 0, 20)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -74,7 +75,7 @@ func TestLongRestoreCausesNoElection(t *testing.T) {
 }
 
 func TestHungRestoreDeposesTheLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var hung atomic.Pointer[raft.PeerID]
 		release, cancel := context.WithCancel(t.Context())
 		defer cancel()

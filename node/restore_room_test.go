@@ -10,11 +10,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
@@ -35,8 +35,8 @@ type crampedGroup struct {
 
 // inCrampedGroup runs a test in virtual time. If change is not nil, it gets the options of each member.
 func inCrampedGroup(t *testing.T, change func(*node.Options), test func(*testing.T, *crampedGroup)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		g, stores := &crampedGroup{disks: map[raft.PeerID]*vfs.Mem{}}, map[raft.PeerID]*snapshot.Files{}
 		g.cluster = newCluster(t, 3, func(o *node.Options) {
 			if old := stores[o.ID]; old != nil {

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -34,8 +34,8 @@ func farBackup(t *testing.T) []byte {
 
 func TestRestoreSkipsToTheIndexOfTheBackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		backup := farBackup(t)
 		for _, size := range []int{1, 3} {
 			c := newCluster(t, size, nil)
@@ -123,8 +123,8 @@ func TestPaddingDoesNotFillAWitness(t *testing.T) {
 
 func TestSkipIsRepeatedAfterItsSnapshotHasFailed(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		backup := farBackup(t)
 		var failing atomic.Pointer[journal]
 		c := newCluster(t, 3, func(o *node.Options) {
@@ -154,9 +154,9 @@ func TestSkipIsRepeatedAfterItsSnapshotHasFailed(t *testing.T) {
 // A gap that the followers can't append would block all commits.
 func TestWritesGoOnIfFollowersCantSaveForASkip(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
+	t.Parallel()
 	for _, down := range [][]raft.PeerID{nil, {"n3"}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			backup := farBackup(t)
 			var broken atomic.Bool
 			c := newCluster(t, 3, func(o *node.Options) {
@@ -194,8 +194,8 @@ func TestWritesGoOnIfFollowersCantSaveForASkip(t *testing.T) {
 // The leader waits for followers whose snapshots take much longer than its own.
 func TestSkipWaitsForSlowFollowers(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		backup := farBackup(t)
 		var quick atomic.Pointer[journal]
 		c := newCluster(t, 3, func(o *node.Options) {
@@ -222,8 +222,8 @@ func TestSkipWaitsForSlowFollowers(t *testing.T) {
 // The state machines keep their state themselves, and one of them misses all restores.
 func TestDatabasesSkipTwice(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		old, _, farther := groupWithBackup(t, 1, beginningAt(2*farIndex))
 		old.stopAll()
 		far := farBackup(t)
@@ -250,8 +250,8 @@ func TestDatabasesSkipTwice(t *testing.T) {
 // The leader is lost at each moment of a restore. The others elect a leader and finish it, and the lost member rejoins.
 func TestSkipSurvivesItsLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		backup := farBackup(t)
 		const delay = time.Millisecond
 		stranded := 0
@@ -290,8 +290,8 @@ type forwardOnly struct{ logmanager.Store }
 // never returns, a forced recovery lets the restore go on.
 func TestLeaderIsLostDuringASkipWithoutAGap(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		backup := farBackup(t)
 		var hanging atomic.Pointer[journal]
 		stores := boltStores(t)
@@ -336,8 +336,8 @@ func TestLeaderIsLostDuringASkipWithoutAGap(t *testing.T) {
 
 func TestStopWaitsForASkipWithoutAGap(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		backup, stores, log := farBackup(t), boltStores(t), &logBuffer{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			stores(o)

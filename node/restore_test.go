@@ -6,13 +6,13 @@ import (
 	"io"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -70,8 +70,8 @@ func restoring(ctx context.Context, n *node.Node, b []byte) (wait func() error) 
 
 func TestRestoreOfARunningGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		for _, lead := range []bool{true, false} {
 			c, old, backup := groupWithBackup(t, 3, nil)
 			on := c.leader()
@@ -116,8 +116,8 @@ func (m metaOf) Restore(r fsm.SnapshotReader) error {
 // TestRestoredMeta: the state machine sees the index, term and configuration of the restore, not
 // those that the backup was taken at.
 func TestRestoredMeta(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		var meta raft.SnapshotMeta
 		c := newMemoryCluster(t, 1, func(o *node.Options) { o.StateMachine = metaOf{&journal{}, &meta} })
 		n := c.leader()
@@ -133,8 +133,8 @@ func TestRestoredMeta(t *testing.T) {
 
 func TestRestoreRefuses(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 1, nil)
 		other := newCluster(t, 1, func(o *node.Options) {
 			snapshotsOnRequest(o)
@@ -179,8 +179,8 @@ func (failingReader) Read([]byte) (int, error) { return 0, io.ErrNoProgress }
 
 func TestRestoreContinuesWithANewLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, old, backup := groupWithBackup(t, 3, func(o *node.Options) {
 			slowRestore(o)
 			o.ElectionTimeout = 4 * electionTimeout
@@ -200,8 +200,8 @@ func TestRestoreContinuesWithANewLeader(t *testing.T) {
 
 func TestRestoreEndsWithItsMember(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 3, slowRestore)
 		want := c.converge()
 		lead := c.leader()
@@ -227,8 +227,8 @@ func TestRestoreEndsWithItsMember(t *testing.T) {
 
 func TestRestoreWhileAMemberRestarts(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, old, backup := groupWithBackup(t, 3, slowRestore)
 		lead, id := c.leader(), c.follower().Status().ID
 		from := lead.Status().Applied
@@ -246,8 +246,8 @@ func TestRestoreWhileAMemberRestarts(t *testing.T) {
 // aborted on all members.
 func TestRestoreIsAborted(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 3, slowRestore)
 		want := c.converge()
 		lead := c.leader()
@@ -271,8 +271,8 @@ func TestRestoreIsAborted(t *testing.T) {
 }
 
 func TestRestoreThatRunsOutOfTimeSaysWhy(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 2, nil)
 		lead := c.leader()
 		c.stop(c.follower().Status().ID)

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -34,7 +34,7 @@ func acrossRegions(t *testing.T, leases bool, test func(*testing.T, *regions)) {
 func votersAcrossRegions(t *testing.T, voters int, leases bool, test func(*testing.T, *regions)) {
 	for _, trip := range []time.Duration{40 * time.Millisecond, 150 * time.Millisecond} {
 		t.Run(trip.String(), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, voters, func(o *node.Options) {
 					o.ElectionTimeout, o.LeaseReads = 0, leases
 					o.Store, o.StateMachine, o.Snapshot.Bytes = &memoryStore{}, &tally{}, -1

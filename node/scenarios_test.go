@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +25,7 @@ func (c *cluster) awaitAllVotes() *node.Node {
 }
 
 func TestIdleGroupKeepsItsLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		before := c.awaitAllVotes().Status()
 		time.Sleep(20 * time.Second)
@@ -36,7 +37,7 @@ func TestIdleGroupKeepsItsLeader(t *testing.T) {
 }
 
 func TestReadBehindAFailingCommandNeverSucceeds(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		applying := make(chan struct{})
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			calm(o)
@@ -60,7 +61,7 @@ func TestReadBehindAFailingCommandNeverSucceeds(t *testing.T) {
 
 func TestLeaderWithoutFollowersStepsDownUntilTheyReturn(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
 		lead := c.awaitAllVotes()
 		c.write(lead, 0, 5)
@@ -110,7 +111,7 @@ func TestStoppedMemberCatchesUp(t *testing.T) {
 
 func TestFailedFollowerRestartsInALaterTerm(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var faulty raft.PeerID
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)
@@ -134,7 +135,7 @@ func TestFailedFollowerRestartsInALaterTerm(t *testing.T) {
 }
 
 func TestEventsFollowEachNewLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, calm)
 		first, observer := c.awaitAllVotes().Status().ID, c.follower().Status().ID
 		var second raft.PeerID

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -29,8 +29,8 @@ func newSession(t *testing.T, n *node.Node) *node.Session {
 // each attempt, get every command applied, and none twice.
 func TestSessionsApplyOnce(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.Snapshot = snapshot.Policy{Entries: 50, TrailingEntries: -1}
 		})
@@ -117,8 +117,8 @@ func TestSessionsApplyOnce(t *testing.T) {
 }
 
 func TestSessionErrors(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		ctx := within(t, 10*time.Second)
@@ -170,8 +170,8 @@ func TestSessionErrors(t *testing.T) {
 // Apply are, but wait.
 func TestSessionWaitsForRoom(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)
 			o.MaxCommandBytes, o.MaxPendingBytes = 1000, 1000

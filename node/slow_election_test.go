@@ -3,11 +3,11 @@ package node_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -23,7 +23,7 @@ func (d *throttledDisk) Write(batch []logmanager.Write) error {
 
 func TestElectionsEndOnSlowDisks(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.Store = &throttledDisk{} })
 		for i := range 2 {
 			leader := c.leader()

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -55,8 +56,8 @@ func (c *cluster) snapshot(n *node.Node) raft.SnapshotMeta {
 }
 
 func TestRestartFromSnapshot(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 50)
 		meta := c.snapshot(c.leader())
@@ -101,8 +102,8 @@ func (c *cluster) damage(id raft.PeerID, last raft.LogID) {
 
 func TestDamagedSnapshotIsSkipped(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		store := smallSegments(t, t.TempDir())
 		defer func() { require.NoError(t, store.Close()) }()
 		c := newCluster(t, 1, func(o *node.Options) {
@@ -151,7 +152,7 @@ func bytesOn(t *testing.T, dir string) (total int64) {
 
 func TestPolicy(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
+	t.Parallel()
 	for name, policy := range map[string]node.SnapshotPolicy{
 		"entries": {Entries: 200, Bytes: -1, TrailingEntries: 50},
 		"bytes":   {Entries: -1, Bytes: 200 << 10, TrailingEntries: 50},
@@ -191,8 +192,8 @@ func TestPolicy(t *testing.T) {
 }
 
 func TestSnapshotsAreJoined(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		entered, gate := make(chan struct{}, 10), make(chan struct{})
 		c := newCluster(t, 1, func(o *node.Options) {
 			snapshotsOnRequest(o)
@@ -241,8 +242,8 @@ func TestSnapshotsAreJoined(t *testing.T) {
 }
 
 func TestSaveFails(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		boom := errors.New("boom")
 		var fail atomic.Bool
 		c := newCluster(t, 1, func(o *node.Options) {
@@ -276,7 +277,7 @@ func TestSaveFails(t *testing.T) {
 
 func TestSaverPanics(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
+	t.Parallel()
 	for name, j := range map[string]*journal{
 		"pin":  {pinning: func() error { panic("poisoned") }},
 		"save": {saving: func(context.Context, fsm.SnapshotWriter) error { panic("poisoned") }},
@@ -304,8 +305,8 @@ func TestSaverPanics(t *testing.T) {
 }
 
 func TestStopDuringSave(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		entered := make(chan struct{})
 		c := newCluster(t, 1, func(o *node.Options) {
 			snapshotsOnRequest(o)
@@ -337,7 +338,7 @@ func TestStopDuringSave(t *testing.T) {
 }
 
 func TestNothingToSnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) { snapshotsOnRequest(o); o.Peers = nil })
 		_, err := c.nodes["n1"].Snapshot(within(t, 10*time.Second))
 		require.ErrorContains(t, err, "nothing is applied yet")
@@ -345,8 +346,8 @@ func TestNothingToSnapshot(t *testing.T) {
 }
 
 func TestRestoreFailsAtStart(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 10)
 		c.snapshot(c.leader())
@@ -369,8 +370,8 @@ func TestRestoreFailsAtStart(t *testing.T) {
 // TestReadOfCompactedEntries: the store reports that the entries that the core wants were compacted
 // in the meantime. The core asks again.
 func TestReadOfCompactedEntries(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, stores := troubledCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 10)
 		c.stop("n1")
@@ -462,8 +463,8 @@ func (s *shelf) content(t *testing.T) map[string]string {
 
 func TestFiles(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		shelves := map[raft.PeerID]*shelf{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			snapshotsOnRequest(o)

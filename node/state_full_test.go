@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -64,8 +64,8 @@ func (c *cluster) awaitStateWaits(n *node.Node) {
 }
 
 func TestLeaderWithAFullDatabaseHandsOverAndResumes(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newSmallDatabases(t, 3)
 		ctx, old := within(t, time.Minute), c.leader()
 		db := kept[old.Status().ID]
@@ -90,8 +90,8 @@ func TestLeaderWithAFullDatabaseHandsOverAndResumes(t *testing.T) {
 
 func TestFullDatabasesAreReplacedAsTheRunbookSays(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newSmallDatabases(t, 3)
 		for i := range 2 {
 			c.write(c.leader(), i, i+1)
@@ -125,8 +125,8 @@ func TestFullDatabasesAreReplacedAsTheRunbookSays(t *testing.T) {
 
 func TestRestoreWaitsForRoom(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newSmallDatabases(t, 3)
 		c.write(c.leader(), 0, 2)
 		backup := c.backup(c.leader())
@@ -143,8 +143,8 @@ func TestRestoreWaitsForRoom(t *testing.T) {
 
 func TestFullDatabaseFreesTheCopyOfAnOlderBackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, kept := newSmallDatabases(t, 1)
 		copies := func() int {
 			names, err := filepath.Glob(filepath.Join(c.dirs["n1"], "snapshot", "snap*"))

@@ -4,17 +4,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestAnEntryIsCommittedWhileItIsApplied(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var members sync.Map
 		var behind atomic.Int64
 		c := newCluster(t, 3, func(o *node.Options) {
@@ -36,7 +36,7 @@ func TestAnEntryIsCommittedWhileItIsApplied(t *testing.T) {
 }
 
 func TestStatusShowsHowFarAFollowerIsBehind(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.Replication.WindowMessages, o.Replication.BatchBytes = 1, raft.FrameHead
 		})

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -120,7 +121,7 @@ func (r farFollower) silenceFar() {
 }
 
 func TestSilentForwarderDoesNotMakeStopFail(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startFarFollower(t, overseas)
 		r.silenceFar()
 
@@ -129,7 +130,7 @@ func TestSilentForwarderDoesNotMakeStopFail(t *testing.T) {
 }
 
 func TestLeadershipThatReturnsDuringAStopIsHandedOverAgain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startFarFollower(t, overseas)
 		r.silenceFar()
 		near, old := r.nodes[r.near], r.nodes[r.old]

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -22,7 +21,7 @@ func roomForTen(o *node.Options) {
 }
 
 func TestSubmitWaitLosesNothingAndKeepsTheOrder(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			roomForTen(o)
 			o.StateMachine = &journal{before: func(raft.Entry) { time.Sleep(time.Millisecond) }}
@@ -60,7 +59,7 @@ func TestSubmitWaitLosesNothingAndKeepsTheOrder(t *testing.T) {
 }
 
 func TestSubmitWaitServesCallersInOrder(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		resume := make(chan struct{})
 		c := newCluster(t, 1, func(o *node.Options) {
 			roomForTen(o)

@@ -6,11 +6,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -18,8 +18,8 @@ import (
 
 // withSurvivors runs a test on the learners n2 to n4 of a group whose voter is lost. Only n4 has the last 5 of 10 writes.
 func withSurvivors(t *testing.T, test func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer), adjust ...func(*node.Options)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		log := &logBuffer{}
 		c := newCluster(t, 1, func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -77,7 +77,7 @@ func TestResetPeersRefusesWhileANamedSurvivorIsSilent(t *testing.T) {
 
 func TestResetPeersAcceptsVotersThatHaveLostTheirDisks(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.write(c.leader(), 0, 1)
 		c.converge()
@@ -317,8 +317,8 @@ func TestExcludedSurvivorIsNotAddedWithItsWrites(t *testing.T) {
 }
 
 func TestNewMemberThatListsItselfIsToldToBeAdded(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		leader := c.leader()
 		c.write(leader, 0, 1)
@@ -338,7 +338,7 @@ func TestNewMemberThatListsItselfIsToldToBeAdded(t *testing.T) {
 // A deposed leader has many entries that were never committed, and a reset that has found no leader after them.
 func TestResetPeersPrefersANewerLogToALongerOne(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, nil)
 		stale, ctx := c.leader(), within(t, time.Hour)
 		c.converge()
@@ -377,7 +377,7 @@ func forSeeds(t *testing.T, seeds uint64, test func(*testing.T, *rand.Rand)) {
 					t.Logf("replay: go test ./node -run '%s$'", t.Name())
 				}
 			})
-			bubble.Test(t, func(t *testing.T) { test(t, rand.New(rand.NewPCG(seed, 0))) })
+			synctest.Test(t, func(t *testing.T) { test(t, rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -129,7 +130,7 @@ func TestWindowGrowsWithTheTimeThatCallsSpendOutsideCommands(t *testing.T) {
 
 func TestImportKeepsTheStateMachineBusyOnLongLinks(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const rows, each = 3000, 10 * time.Millisecond
 		n, begun := distantFollower(t, 450*time.Millisecond, 0), time.Now()
 		var pending sync.WaitGroup

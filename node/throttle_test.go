@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -116,7 +117,7 @@ func TestThrottleKeepsBatchesLargeIfSyncsAreSlow(t *testing.T) {
 }
 
 func TestPlainCallsWithoutDeadlineEnterTheLogAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := sleepingCluster(t, 1, 0).leader()
 		first, err := n.Apply(t.Context(), []byte("300ms"))
 		require.NoError(t, err)
@@ -155,7 +156,7 @@ func TestImportLeavesRoomForOtherCalls(t *testing.T) {
 }
 
 func TestSlowCommandsFailNoSubmitWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := sleepingCluster(t, 1, 0).leader()
 		var pending sync.WaitGroup
 		pending.Add(60)

@@ -3,18 +3,18 @@ package node_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // TestElectionTiming runs in a synctest bubble, where only waiting takes time.
 func TestElectionTiming(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const timeout = time.Second
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.ElectionTimeout, o.Store = timeout, &memoryStore{}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -180,7 +181,7 @@ func transferAmongRegions(t *testing.T, seed uint64) {
 
 func TestLeaderThatBecomesSlowFailsNoCall(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var slowed atomic.Value
 		c := newCluster(t, 3, func(o *node.Options) {
 			defaultTimeouts(o)
@@ -240,7 +241,7 @@ func TestTransferWhoseTargetDiesFailsNoCall(t *testing.T) {
 }
 
 func TestStopEndsTheCommandsThatWaitForASuccessor(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, old, followers := startFarCluster(t)
 		c.prefer(old, followers[0], 2)
 		c.awaitTransfer(old)
@@ -263,7 +264,7 @@ func TestStopEndsTheCommandsThatWaitForASuccessor(t *testing.T) {
 
 func TestRemovalOfTheLeaderFailsNoCall(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, old, followers := startFarCluster(t)
 		id := old.Status().ID
 		c.net.SetLink(string(followers[1])+":1", string(id)+":1", transport.Link{DelayMin: 70 * time.Millisecond, DelayMax: 70 * time.Millisecond})
@@ -281,7 +282,7 @@ func TestRemovalOfTheLeaderFailsNoCall(t *testing.T) {
 
 func TestImportCrossesATransferThatSucceedsTooLate(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, old, followers := startFarCluster(t)
 		id, far := old.Status().ID, transport.Link{DelayMin: 210 * time.Millisecond, DelayMax: 210 * time.Millisecond}
 		for _, f := range followers {

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -70,7 +70,7 @@ func (g *trialGroup) restart(id raft.PeerID) {
 func inTrialGroups(t *testing.T, test func(*testing.T, *trialGroup)) {
 	for _, durable := range []bool{false, true} {
 		t.Run(fmt.Sprint("durable=", durable), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { test(t, newTrialGroup(t, durable)) })
+			synctest.Test(t, func(t *testing.T) { test(t, newTrialGroup(t, durable)) })
 		})
 	}
 }
@@ -210,7 +210,7 @@ func TestMemberThatEndsInATrialGetsItsStateBack(t *testing.T) {
 }
 
 func TestDatabaseLeftByATrialIsNeverUsed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newTrialGroup(t, true)
 		g.onBackup(func(raft.PeerID) error { panic(errOtherVersion) })
 		refused(t, g.restore("n2"), raft.ErrFailed, raft.NotAppended)
@@ -252,8 +252,8 @@ type checking struct {
 func (c checking) CheckBackup(fsm.SnapshotReader) error { return <-c.verdicts }
 
 func TestBackupCheckerReplacesTheTrial(t *testing.T) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		m := checking{&journal{}, make(chan error, 1)}
 		c, old, backup := groupWithBackup(t, 1, func(o *node.Options) { o.StateMachine = m })
 		m.verdicts <- errOtherVersion
@@ -268,8 +268,8 @@ func TestBackupCheckerReplacesTheTrial(t *testing.T) {
 
 func TestWrongFileIsRefusedByItsHead(t *testing.T) {
 	slow.Test(t)
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 1, func(o *node.Options) { o.Cluster = "other" })
 		for name, test := range map[string]struct {
 			head []byte

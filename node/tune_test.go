@@ -2,17 +2,17 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestTuneTimeouts(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 2, func(o *node.Options) { o.LeaseReads = true })
 		lead, follower := c.leader(), c.follower()
 		term := lead.Status().Term
@@ -33,7 +33,7 @@ func TestTuneTimeouts(t *testing.T) {
 }
 
 func TestTuneSnapshotPolicy(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Snapshot.Keep = 1 })
 		n := c.leader()
 		usual := n.Tuning()
@@ -56,7 +56,7 @@ func TestTuneSnapshotPolicy(t *testing.T) {
 }
 
 func TestTuneRefuses(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		before := n.Tuning()

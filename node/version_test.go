@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -22,8 +22,8 @@ type fleet struct {
 }
 
 func onFleet(t *testing.T, size int, program func(*node.Options), test func(*testing.T, *fleet)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{&site{}, program}
 		f.cluster = newCluster(t, size, func(o *node.Options) {
 			o.ElectionTimeout, o.Logger = time.Second, slog.New(slog.NewTextHandler(&f.log, nil))
@@ -111,7 +111,7 @@ func TestNewCommandIsRefusedUntilTheLastMemberHasIt(t *testing.T) {
 }
 
 func TestFirstCommandOfAGroupMayNeedAVersion(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, version(2))
 		_, err := c.nodes["n1"].Apply(t.Context(), []byte("new"), node.NeedsVersion(2))
 		require.NoError(t, err)

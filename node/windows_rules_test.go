@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -20,7 +20,7 @@ import (
 // TestGroupUnderWindowsRules: members fill and remove segments, take, install and remove snapshots,
 // and restore a backup, and never rename or remove a file that they have open.
 func TestGroupUnderWindowsRules(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		logged := &logBuffer{}
 		logger := slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		var logs []*logmanager.Segments

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
@@ -41,8 +41,8 @@ func peerNamed(id raft.PeerID) raft.Peer {
 }
 
 func withWitness(t *testing.T, change func(*node.Options), test func(*testing.T, *trio)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		g := &trio{}
 		g.cluster = newCluster(t, 0, func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(&g.log, nil))

@@ -15,12 +15,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -40,7 +40,7 @@ var (
 //	go test ./node -run 'TestCostOfAWrite$' -v -groups 200
 func TestCostOfAWrite(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, half := newMeter(t), *meteredGroups/2
 		statuses := statusesPer(half, func() { m.start(half) })
 		m.idle = m.measure(func() { time.Sleep(settleTime) }) // only now do the Hosts exchange beats

@@ -5,13 +5,13 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -28,8 +28,8 @@ type fleet struct {
 type operator struct{ placement.Cluster }
 
 func withEmptyFleet(t *testing.T, test func(*testing.T, *fleet)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{Fleet: rig.New(t), t: t, written: map[raft.GroupID][]string{}}
 		f.AfterDeletion = func(id raft.PeerID, g raft.GroupID) {
 			if n := f.Leader(g); n != nil && f.written[g] != nil {

@@ -14,12 +14,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -37,7 +37,7 @@ func TestChaosEnds(t *testing.T) {
 	for seed := uint64(1); seed <= *chaosSeeds; seed++ {
 		for d := time.Second; d <= 5*time.Second; d += time.Second {
 			t.Run(fmt.Sprintf("seed %d for %v", seed, d), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					g := rafttest.New(t, 3, newTally, command)
 
 					g.Chaos(seed, d)
@@ -55,7 +55,7 @@ func TestChaosEnds(t *testing.T) {
 }
 
 func TestRandomIDsNeverRepeatInATest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		drawn := map[string]bool{}
 		machine := func() fsm.StateMachine {
 			id := cryptorand.Text()
@@ -100,7 +100,7 @@ func TestReplayRunsTheFailedSubtest(t *testing.T) {
 		for _, name := range names {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					g := rafttest.New(t, 1, func() fsm.StateMachine { return &lottery{*newTally().(*tally)} })
 					apply(g, "ann")
 					g.Chaos(0, time.Nanosecond)
@@ -150,7 +150,7 @@ func (a *announcing) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestRestoreMayUseWhatEndsWithTheTest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		restores := 0
 		g := rafttest.New(t, 1, func() fsm.StateMachine {
 			return &announcing{*newTally().(*tally), func() {
@@ -180,7 +180,7 @@ func (w *watched) Apply(e raft.Entry) any {
 }
 
 func TestAllStateMachinesGetTheSameEntryAtAnIndex(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var seen sync.Map
 		began := time.Now()
 		g := rafttest.New(t, 1, func() fsm.StateMachine {
@@ -203,7 +203,7 @@ func TestAllStateMachinesGetTheSameEntryAtAnIndex(t *testing.T) {
 
 func TestReplayThatWaitsForAnEndedGoroutineIsExplained(t *testing.T) {
 	l := &logged{}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		t.Cleanup(func() { close(release) })
 		l.TB = t
@@ -222,7 +222,7 @@ func TestReplayThatWaitsForAnEndedGoroutineIsExplained(t *testing.T) {
 
 func TestATestMayCallAPlainCloseItself(t *testing.T) {
 	l := &logged{}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var all []*stoppable
 		t.Cleanup(func() {
 			for _, s := range all {
@@ -278,7 +278,7 @@ func (l *locking) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 func (l *locking) Release() { l.mu.RUnlock() }
 
 func TestSaverMayHoldALock(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, newLocking(func(fsm.SnapshotWriter) error { return nil }))
 		apply(g, "ann bob ann")
 		g.SameState()
@@ -288,7 +288,7 @@ func TestSaverMayHoldALock(t *testing.T) {
 // A member whose log takes time limits the rate of a snapshot after its first MiB.
 func TestLargeSaverMayHoldALock(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, newLocking(func(w fsm.SnapshotWriter) error {
 			_, err := w.Write([]byte(strings.Repeat(" ", 16<<20)))
 			return err
@@ -301,7 +301,7 @@ func TestLargeSaverMayHoldALock(t *testing.T) {
 func TestFrozenTimeEndsTheTest(t *testing.T) {
 	slow.Test(t)
 	if os.Getenv(childVariable) != "" {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := rafttest.New(t, 1, newLocking(func(fsm.SnapshotWriter) error {
 				time.Sleep(time.Second)
 				return nil
@@ -328,7 +328,7 @@ func TestMutexMayBeHeldOutsideTheTest(t *testing.T) {
 			defer fixture.Unlock()
 			_, _ = io.Copy(io.Discard, os.Stdin)
 		}()
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			rafttest.New(t, 1, func() fsm.StateMachine {
 				fixture.Lock()
 				defer fixture.Unlock()
@@ -392,7 +392,7 @@ func TestSlowSnapshotsAndRestoresAreNoHang(t *testing.T) {
 		"Snapshot": func() fsm.StateMachine { return &slowSnapshot{*newTally().(*tally)} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := rafttest.New(t, 1, machine)
 				apply(g, "ann bob ann cy")
 				g.SameState()
@@ -420,7 +420,7 @@ func (c *clocked) Apply(e raft.Entry) any {
 }
 
 func TestRestoreMayKeepWhatEachCommandSets(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return &clocked{tally: *newTally().(*tally)} },
 			rafttest.WithState(func(m fsm.StateMachine) any { return m }))
 		apply(g, "ann bob ann")
@@ -442,7 +442,7 @@ func (b *ballot) Apply(e raft.Entry) any {
 }
 
 func TestCommandMayNameAnEntryByItsIndex(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return &ballot{*newTally().(*tally)} })
 		apply(g, g.Apply([]byte("nominate")).(string))
 		g.SameState()
@@ -520,7 +520,7 @@ func TestFilesThatAMemberRefusesAreFound(t *testing.T) {
 }
 
 func TestWitnessIsNotCompared(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, newTally, rafttest.WithOptions(func(o *node.Options) {
 			o.Peers[2].Priority, o.Witness = raft.Witness, o.ID == "n3"
 		}))

@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -112,7 +112,7 @@ func (o *outspoken) Log(args ...any)                   { o.message += fmt.Sprint
 
 func durableVerdict(t *testing.T, mistake string, test func(*rafttest.Group)) string {
 	var o outspoken
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o.TB = t
 		done := make(chan struct{})
 		go func() {

@@ -14,12 +14,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -33,7 +33,7 @@ func apply(g *rafttest.Group, names string) {
 }
 
 func TestFaults(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, newTally)
 		old := g.Leader()
 		g.Partition([]raft.PeerID{old})
@@ -141,7 +141,7 @@ func (d *diary) Restore(r fsm.SnapshotReader) error {
 func TestSeedRepeatsARun(t *testing.T) {
 	slow.Test(t)
 	run := func(seed uint64) (all string) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := rafttest.New(t, 3, func() fsm.StateMachine { return &diary{} },
 				rafttest.WithCommands(func(*rand.Rand) []byte { return nil }))
 			g.Chaos(seed, 20*time.Second)
@@ -180,7 +180,7 @@ func TestSeedRepeatsARunInTheSameBubble(t *testing.T) {
 	// On a busy machine a goroutine may be preempted.
 	var repeats bool
 	for i := 0; i < 20 && !repeats; i++ {
-		bubble.Test(t, func(t *testing.T) { repeats = slices.Equal(run(t), run(t)) })
+		synctest.Test(t, func(t *testing.T) { repeats = slices.Equal(run(t), run(t)) })
 	}
 	require.True(t, repeats)
 }
@@ -201,7 +201,7 @@ func (g *gobTally) Restore(r fsm.SnapshotReader) error {
 
 func TestEqualStatesMayBeSavedDifferently(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return &gobTally{*newTally().(*tally)} },
 			rafttest.WithState(func(m fsm.StateMachine) any { return m.(*gobTally).votes }))
 		apply(g, "cid ann ann bob dan")
@@ -236,7 +236,7 @@ func (c *cache) Restore(r fsm.SnapshotReader) error {
 
 func TestRestoreMayLeaveOutWhatHasExpired(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return &cache{map[string]time.Time{}} })
 		apply(g, "ann bob")
 		time.Sleep(2 * time.Minute)
@@ -289,7 +289,7 @@ var _ io.Closer = &filed{}
 
 func TestFilesInSnapshots(t *testing.T) {
 	open, top := 0, t.TempDir()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine {
 			dir, err := os.MkdirTemp(top, "")
 			require.NoError(t, err)
@@ -312,7 +312,7 @@ func TestFilesInSnapshots(t *testing.T) {
 }
 
 func TestRestoredBackup(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, newTally)
 		apply(g, "ann bob")
 		var backup bytes.Buffer
@@ -343,7 +343,7 @@ func (w *working) work(stop chan struct{}) { <-stop }
 
 func TestGoroutinesThatLeakAreReported(t *testing.T) {
 	l := &logged{TB: t}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		t.Cleanup(func() { close(stop) })
 		l.TB = t

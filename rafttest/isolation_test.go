@@ -4,10 +4,10 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -20,7 +20,7 @@ func TestTheRaceDetectorChecksIsolatedMethods(t *testing.T) {
 	}
 	const variable = "JRAFT_TEST_SHARING"
 	if sharing := os.Getenv(variable); sharing != "" {
-		bubble.Test(t, func(t *testing.T) { runSharingProgram(t, sharing) })
+		synctest.Test(t, func(t *testing.T) { runSharingProgram(t, sharing) })
 		return
 	}
 	for sharing, races := range map[string]bool{"command": true, "query": true, "nothing": false, "undeclared": false} {

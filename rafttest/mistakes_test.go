@@ -12,12 +12,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -39,7 +39,7 @@ func failure(t *testing.T, machine func() fsm.StateMachine, test func(*rafttest.
 	opts ...rafttest.Option,
 ) (message string) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &failing{TB: t}
 		done := make(chan struct{})
 		go func() {

@@ -8,12 +8,12 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -35,7 +35,7 @@ func digesting(digest func(*digested) (fsm.Saver, error)) func() fsm.StateMachin
 }
 
 func TestRafttestKeepsTheDigester(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, digesting((*digested).Snapshot),
 			rafttest.WithOptions(func(o *node.Options) { o.VerifyInterval = time.Hour }))
 		apply(g, "ann bob")
@@ -101,7 +101,7 @@ func TestMembersGetTheOptionalInterfaces(t *testing.T) {
 			summing
 		}{plain: b},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := rafttest.New(t, 1, func() fsm.StateMachine { return m })
 			require.Equal(t, optional(m), optional(g.Node("n1").StateMachine()))
 		})
@@ -199,7 +199,7 @@ func TestARetryGetsAnEqualResultOrTheTestFails(t *testing.T) {
 	} {
 		machine := func() fsm.StateMachine { return &returning{result: c.result} }
 		var inSession, plain noting
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			inSession.TB = t
 			n := rafttest.New(&inSession, 1, machine).Node("n1")
 			s, err := n.NewSession(t.Context())
@@ -207,7 +207,7 @@ func TestARetryGetsAnEqualResultOrTheTestFails(t *testing.T) {
 			_, err = n.Apply(t.Context(), []byte("add"), node.Once(s.ID(), 1))
 			require.NoError(t, err)
 		})
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			plain.TB = t
 			g := rafttest.New(&plain, 1, machine)
 			g.Apply([]byte("add"))

@@ -3,11 +3,11 @@ package rafttest_test
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -19,7 +19,7 @@ func verdictOnResults(t *testing.T, command func(*club, raft.Entry) int, opts ..
 	join := typed.Command(app, "join", func(c *club, e raft.Entry, _ string) (int, error) { return command(c, e), nil })
 	var notes noting
 	test := failing{TB: &notes}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		notes.TB = t
 		done := make(chan struct{})
 		go func() {

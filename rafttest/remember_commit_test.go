@@ -2,17 +2,17 @@ package rafttest_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/rafttest"
 )
 
 func TestRememberCommitNeedsNoDirectoryOfTheTest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, newTally, rafttest.WithOptions(func(o *node.Options) { o.RememberCommit = true }))
 		apply(g, "ann bob")
 		time.Sleep(3 * time.Second)

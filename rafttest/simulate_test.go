@@ -10,12 +10,12 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -301,7 +301,7 @@ func TestMessagesAreReadable(t *testing.T) {
 func TestSimulateSaysWhatIsMissing(t *testing.T) {
 	machine := func() fsm.StateMachine { return store{} }
 	require.Contains(t, rafttest.Simulated(t, 1, machine), "use rafttest.WithCommands")
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		require.Contains(t, rafttest.Simulated(t, 1, machine, rafttest.WithCommands(anyCommand)),
 			"outside of synctest.Test")
 	})

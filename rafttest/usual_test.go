@@ -6,12 +6,12 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -40,7 +40,7 @@ func verdictOn(t *testing.T, command func(*club, raft.Entry, string), query func
 	})
 	var notes noting
 	test := failing{TB: &notes}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		notes.TB = t
 		done := make(chan struct{})
 		go func() {
@@ -153,7 +153,7 @@ func TestClockDoesNotJumpWhileOtherGoroutinesRun(t *testing.T) {
 			t.Cleanup(func() { timer.Stop() })
 		},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
 			t.Cleanup(func() { require.Less(t, time.Since(begun), 24*time.Hour) })
 			background(t)
@@ -176,7 +176,7 @@ func (x *expiring) Apply(e raft.Entry) any {
 
 func TestAnExpiryIsFoundInAPlainStateMachine(t *testing.T) {
 	var test noting
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		test.TB = t
 		g := rafttest.New(&test, 1, func() fsm.StateMachine { return &expiring{*newTally().(*tally)} })
 		g.Apply([]byte("ann"))

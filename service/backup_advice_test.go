@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -25,7 +25,7 @@ func TestAdviceForABackupWithADroppedField(t *testing.T) {
 		s.Euros = euros
 		return euros, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, old.NewMachine).Node("n1")
 		_, err := set.Do(t.Context(), n, 1)
 		require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,7 +16,7 @@ import (
 )
 
 func TestBackupHasALength(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, typed.New[struct{ Count int }]().NewMachine).Node("n1")
 		routes := behindServer(t, Config{}, admin.Handler(n, admin.WithAuthorize(func(*http.Request) error { return nil })))
 		var length string

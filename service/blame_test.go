@@ -11,13 +11,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -61,7 +61,7 @@ func TestTheGroupsFailureIsRetriedInARoutesOwnJSON(t *testing.T) {
 }
 
 func TestAPlainRoutesFailureIsBlamedOnItsSource(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })
 		leader := g.Leader()
 		n := g.Node(leader)
@@ -124,7 +124,7 @@ func TestOnlyAMalformedTimeFromTheRequestGets400(t *testing.T) {
 }
 
 func TestARouteCanDecideWhoseFailureItReports(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })
 		n := g.Node(g.Leader())
 

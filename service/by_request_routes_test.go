@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,7 +20,7 @@ import (
 )
 
 func TestByRequestLetsARouteRepeatItsCommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, func() fsm.StateMachine { return &table{} }).Node("n1")
 		route := ByRequest(func(w http.ResponseWriter, r *http.Request) {
 			command := []byte(rand.Text())

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -33,7 +33,7 @@ func sendWithKey(h http.Handler, key, method, target, body string) string {
 }
 
 func TestByRequestTellsRetriesFromOtherRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, func() fsm.StateMachine { return &lengths{} }).Node("n1")
 		order := func(w http.ResponseWriter, r *http.Request) {
 			require.NoError(t, r.ParseForm())
@@ -102,7 +102,7 @@ func TestByRequestRefusesABodyThatItCannotRead(t *testing.T) {
 
 func TestByRequestWorksWhileAMemberIsDown(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newTables(t, "durable", 2)
 		send := func(member int, key string) string {
 			return sendWithKey(g.server(member), key, "POST", "/by-request/"+key, "")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,7 +13,6 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callcount"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -30,7 +30,7 @@ func TestMetricsByCommandAndQuery(t *testing.T) {
 	app := typed.New[account]()
 	command := typed.Command(app, "divide", func(a *account, _ raft.Entry, by int) (int, error) { return divide(a, by) })
 	query := typed.Query(app, "divide", divide)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, err := node.Start(node.Options{ID: "n1", Dir: t.TempDir(), StateMachine: app.NewMachine(), Logger: quiet,
 			Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}, Transport: transport.NewNetwork(1).Transport("n1:1")})
 		require.NoError(t, err)

@@ -11,12 +11,12 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -88,7 +88,7 @@ func writeUnreliably(t *testing.T, seed uint64, route, dropHeader string) (succe
 	})
 	all := typed.Query(app, "all", func(a *applications, _ struct{}) (map[int]int, error) { return a.ByRequest, nil })
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine, rafttest.WithOptions(func(o *node.Options) { o.ElectionTimeout = time.Minute }))
 		mux := http.NewServeMux()
 		mux.HandleFunc("POST /{route}/{request}", func(w http.ResponseWriter, r *http.Request) {

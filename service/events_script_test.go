@@ -6,11 +6,11 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/service"
@@ -26,7 +26,7 @@ func TestAScriptSeesEveryCursorAndOtherReadersSeeNothingNew(t *testing.T) {
 	})
 	lines := typed.Feed(app, "lines", func(c *Chat) *typed.Log[string] { return &c.Lines })
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine)
 		get := func(target string) *httptest.ResponseRecorder {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

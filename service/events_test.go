@@ -7,11 +7,11 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/service"
@@ -27,7 +27,7 @@ func TestEvents(t *testing.T) {
 	})
 	lines := typed.Feed(app, "lines", func(c *Chat) *typed.Log[string] { return &c.Lines })
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, app.NewMachine)
 		// get streams the room "a" for twenty seconds, or until there is an error.
 		get := func(id raft.PeerID, target, lastID string, meanwhile func()) *httptest.ResponseRecorder {
@@ -83,7 +83,7 @@ func TestUnencodableEventDoesNotBlockLaterEvents(t *testing.T) {
 	})
 	feed := typed.Feed(app, "readings", func(s *Sensor) *typed.Log[float64] { return &s.Readings })
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine)
 		for _, f := range []float64{1, math.NaN(), 3} {
 			g.Apply(read.Encode(f))

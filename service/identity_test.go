@@ -4,18 +4,18 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 func TestAnotherGroupAtAReusedAddressRunsNoRoute(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		own, other := newAddressed(t, 3, true), newAddressed(t, 3, true)
 		own.handle("/visit/{$}", func(_ http.ResponseWriter, r *http.Request) { assert.Empty(t, r.Header.Get("Raft-Group")) })
 		other.handle("/visit/{$}", func(http.ResponseWriter, *http.Request) { t.Error("the other group has got a request") })
@@ -37,7 +37,7 @@ func TestAnotherGroupAtAReusedAddressRunsNoRoute(t *testing.T) {
 
 func TestAProgramsOwnGroupHeaderPassesBothWays(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		own, other := newAddressed(t, 3, false), newAddressed(t, 3, false)
 		own.handle("/visit/{$}", func(w http.ResponseWriter, r *http.Request) {
 			assert.Empty(t, r.Header.Values("Jraft-Group"))

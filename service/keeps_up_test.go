@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -135,7 +136,7 @@ func playSetback(y *yard, fault setback, hitsLeader, isAwake bool) {
 // The Host still applies the group's few writes, but a rolling restart that went on would stop them.
 func TestNoHostKeepsUpWhileItsDiskHangs(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		y := newYard(t, hostedMember, nil)
 		victim := y.others(y.leader())[0]
 		victim.diskHangs.Store(true)

@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -47,7 +47,7 @@ type process struct {
 
 func onPlatform(t *testing.T, clustered bool, f func(*platform)) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &platform{T: t, clustered: clustered, network: transport.NewNetwork(1), dir: t.TempDir(),
 			processes: map[int]*process{}, view: statefulset.View{Pods: map[int]statefulset.Pod{}}}
 		defer p.scale(0)

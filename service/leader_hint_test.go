@@ -9,14 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
 )
 
 func TestOnlyALeaderWithRoomAsksForWrites(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, typed.New[applications]().NewMachine)
 		s, slowRoute := &Server{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Second) })
 		asks := func(h http.Handler, method string) bool {

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 )
@@ -42,7 +42,7 @@ func (p *pipes) Accept() (net.Conn, error) {
 // overPipes runs a test for HTTP/1 and for HTTP/2, with a server that has one route.
 func overPipes(t *testing.T, test func(*testing.T, func(Config, http.HandlerFunc) *http.Client)) {
 	for _, h2 := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			protocols := new(http.Protocols)
 			protocols.SetHTTP1(!h2)
 			protocols.SetUnencryptedHTTP2(h2)

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -18,7 +19,6 @@ import (
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -111,7 +111,7 @@ func (a *addressed) list(server int) string {
 func TestTheClientLeavesAMemberThatIsBehind(t *testing.T) {
 	slow.Test(t)
 	for _, lag := range []time.Duration{3 * time.Second, 7 * time.Second} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			a := newAddressed(t, 3, false)
 			var reads atomic.Int32
 			a.handle("GET /read", func(_ http.ResponseWriter, r *http.Request) {
@@ -142,7 +142,7 @@ func TestTheClientLeavesAMemberThatIsBehind(t *testing.T) {
 
 func TestTheClientOutlivesTheReplacementOfAllMachines(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newAddressed(t, 6, true)
 		c := a.clientOfFounders()
 		for i := range 3 {
@@ -161,7 +161,7 @@ func TestTheClientOutlivesTheReplacementOfAllMachines(t *testing.T) {
 // A stream has only one response, so its client would know only the members from the time when the stream began.
 func TestAFollowerOutlivesTheReplacementOfAllMachines(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newAddressed(t, 6, true)
 		// The followers begin on all founders, including the one that is replaced last.
 		notes := make([]atomic.Int32, 3)
@@ -194,7 +194,7 @@ func TestAFollowerOutlivesTheReplacementOfAllMachines(t *testing.T) {
 
 func TestAFeedEndsOnlyForAFollowerWhoseListIsOutdated(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newAddressed(t, 4, true)
 		var ended [3]atomic.Bool
 		for i, value := range []string{"", "?", "follow"} {
@@ -218,7 +218,7 @@ func TestAFeedEndsOnlyForAFollowerWhoseListIsOutdated(t *testing.T) {
 
 func TestAClusterListsItsProcesses(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newAddressed(t, 0, true)
 		for i := range 2 {
 			p := peerNumber(i)

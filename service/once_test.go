@@ -16,13 +16,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -235,7 +235,7 @@ func TestRetriesUnderFaults(t *testing.T) {
 	for _, machine := range []string{"plain", "durable", "typed"} {
 		for seed := range *retrySeeds {
 			t.Run(fmt.Sprint(machine, "/seed=", seed), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) { playRetries(t, seed, machine) })
+				synctest.Test(t, func(t *testing.T) { playRetries(t, seed, machine) })
 			})
 		}
 	}
@@ -330,7 +330,7 @@ func (w retriedWrite) check(t *testing.T, rows []string, lostResults bool, about
 func TestAKeyKeepsItsResultAndIsNeverCalledUnchanged(t *testing.T) {
 	slow.Test(t)
 	for running := 2; running <= 3; running++ {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newTables(t, "durable", running)
 			apply := func(command string, once node.ApplyOption) (node.Result, error) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -368,7 +368,7 @@ func TestAKeyKeepsItsResultAndIsNeverCalledUnchanged(t *testing.T) {
 
 func TestOneFullDatabaseFailsNoWriteThroughAnotherMember(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newTables(t, "durable", 3)
 		leader := slices.IndexFunc([]int{0, 1, 2}, func(i int) bool { return g.nodes[i].Load().Status().Role == node.Leader })
 		g.full[leader].Store(true)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -21,7 +22,6 @@ import (
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -63,7 +63,7 @@ func (b *balanced) handle(pattern string, route http.HandlerFunc) {
 func behindBalancer(t *testing.T, test func(*testing.T, *balanced)) {
 	for _, version := range []int{1, 2} {
 		t.Run(fmt.Sprint("HTTP", version), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := &balanced{Group: rafttest.New(t, 3, bulletins.NewMachine), t: t, protocols: new(http.Protocols)}
 				b.protocols.SetHTTP1(version == 1)
 				b.protocols.SetUnencryptedHTTP2(version == 2)
@@ -256,7 +256,7 @@ func (m brittle) Apply(e raft.Entry) any {
 
 func TestOneFailedReplicaEndsNoFeedOfAnotherGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var breaks atomic.Bool
 		var processes []*cluster.Cluster
 		network, seeds := transport.NewNetwork(1), []string{"n1:1", "n2:1", "n3:1"}

@@ -5,20 +5,20 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
 
 func TestARouteGetsTheSameErrorAsOtherCallers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		add, get := counterSteps(t, new(int))
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return rowless{} })
 		n := g.Node(g.Leader())
@@ -50,7 +50,7 @@ func TestARouteGetsTheSameErrorAsOtherCallers(t *testing.T) {
 
 // A route adds a member, and then stores facts about it. Repeating both is safe, because changes of members are idempotent.
 func TestTheClientRepeatsARouteThatHasOnlyChangedMembers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		add, _ := counterSteps(t, new(int))
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return rowless{} })
 		isFirst := true

@@ -7,11 +7,11 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -38,7 +38,7 @@ func TestAQueryThatCanNeverSucceedGets500(t *testing.T) {
 	})
 	stranger := typed.Query(typed.New[int](), "stranger", func(*int, int) (int, error) { return 0, nil })
 	errOf := func(_ *link, err error) error { return err }
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine)
 		n := g.Node(g.Leader())
 		_, ofAnotherApp := stranger.Do(t.Context(), n, 1)
@@ -62,7 +62,7 @@ func TestAQueryThatCanNeverSucceedGets500(t *testing.T) {
 func TestARefusedPanicIsNotCalledSafeToRetry(t *testing.T) {
 	app := typed.New[int]()
 	broken := typed.Command(app, "broken", func(*int, raft.Entry, int) (int, error) { panic("a bug") })
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine)
 		_, err := broken.Do(t.Context(), g.Node(g.Leader()), 1)
 		_, body := replyTo(t, err)

@@ -20,7 +20,6 @@ import (
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -76,7 +75,7 @@ func tooLate(ctx context.Context, s step) error {
 
 func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		add, get := counterSteps(t, new(int))
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })
 		n := g.Node(g.Leader())
@@ -158,7 +157,7 @@ func (m gated) Apply(raft.Entry) any {
 
 // A route sends several commands at once, and reports the first failure without waiting for the other commands.
 func TestAFailureBesideAPendingCommandDoesNotSayThatNothingHasChanged(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return gated{gate: gate} })
 		defer close(gate)
@@ -194,7 +193,7 @@ func TestAFailureBesideAPendingCommandDoesNotSayThatNothingHasChanged(t *testing
 }
 
 func TestARestoreCountsAsACommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return rowless{} })
 		n := g.Node(g.Leader())
 		var backup bytes.Buffer
@@ -210,7 +209,7 @@ func TestARestoreCountsAsACommand(t *testing.T) {
 
 func TestCreatingOrDeletingAGroupCountsAsACommand(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		host := node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: transport.NewNetwork(1).Transport("n1:1"), Logger: quiet}
 		c, err := cluster.Start(t.Context(), host, bulletins,
 			cluster.Options{Seeds: []string{"n1:1"}, Replicas: 1, Admit: autopilot.AdmitAll})
@@ -259,7 +258,7 @@ func TestCreatingOrDeletingAGroupCountsAsACommand(t *testing.T) {
 }
 
 func TestOnlyTheServerKnowsOfACommandBesideTheFailure(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		add, get := counterSteps(t, new(int))
 		w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
 			err := tooLate(r.Context(), get)
@@ -286,7 +285,7 @@ type numbers struct{ rowless }
 func (numbers) Apply(e raft.Entry) any { return json.Unmarshal(e.Data, new(int)) }
 
 func TestAStateMachinesRefusalDoesNotHideAnotherCommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return numbers{} })
 		n := g.Node(g.Leader())
 		command := func(text string) step {
@@ -333,7 +332,7 @@ func TestTheClientAppliesACommandOnceIfALaterCallFails(t *testing.T) {
 		"no key": {false, true}, "a key": {true, true}, "the request's key": {true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var total int
 				add, get := counterSteps(t, &total)
 				members := client.New("http://n1")
@@ -368,7 +367,7 @@ func TestTheClientAppliesACommandOnceIfALaterCallFails(t *testing.T) {
 }
 
 func TestAQuerysOwnErrorKeepsItsTextAfterACommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := typed.New[int]()
 		touch := typed.Command(app, "touch", func(*int, raft.Entry, int) (int, error) { return 0, nil })
 		find := typed.Query(app, "find", func(*int, int) (int, error) { return 0, errors.New("no such row") })
@@ -388,7 +387,7 @@ func TestAQuerysOwnErrorKeepsItsTextAfterACommand(t *testing.T) {
 }
 
 func TestAKeyedFailureBeforeACommandDoesNotSayThatTheAttemptHasChangedNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		add, _ := counterSteps(t, new(int))
 		for how, reply := range replies {
 			r := httptest.NewRequest("POST", "/", nil)
@@ -405,7 +404,7 @@ func TestAKeyedFailureBeforeACommandDoesNotSayThatTheAttemptHasChangedNothing(t 
 
 // A route sends several commands at once, and waits for all of them.
 func TestCommandsThatAreAllRefusedHaveChangedNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		add, _ := counterSteps(t, new(int))
 		for how, reply := range replies {
 			w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {

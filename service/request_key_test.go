@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -18,7 +19,6 @@ import (
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -145,7 +145,7 @@ func eachWay(t *testing.T, test func(*testing.T, way)) {
 		"cluster/Do", "cluster/wrapper", "cluster/Apply",
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				switch kind, call, _ := strings.Cut(name, "/"); kind {
 				case "plain":
 					test(t, plainWay(t, call))
@@ -255,7 +255,7 @@ func TestCommandsSideBySideAreNeverAppliedTwice(t *testing.T) {
 
 func TestEachGroupOfAClusterCountsItsOwnCommands(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, "a", "b")
 		add := func(ctx context.Context, group string) (int, error) {
 			if _, err := addRow.Do(ctx, c.Group(group), "row"); err != nil {
@@ -271,7 +271,7 @@ func TestEachGroupOfAClusterCountsItsOwnCommands(t *testing.T) {
 }
 
 func TestTheKeyOfARequestMeetsNoKeyOfTheProgram(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startTypedTable(t)
 		route := func(w http.ResponseWriter, r *http.Request) {
 			var errs [3]error
@@ -295,7 +295,7 @@ func TestAKeylessRetryMayHaveNewRandomFieldsOrAReplacedCommand(t *testing.T) {
 	old := typed.Command(app, "old", func(runs *int, _ raft.Entry, _ string) (int, error) { *runs++; return *runs, nil })
 	issue := typed.Command(app, "issue", func(runs *int, _ raft.Entry, _ token) (int, error) { *runs++; return *runs, nil },
 		typed.Replaces(old, func(t token) string { return t.Name }))
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine)
 		n := g.Node(g.Leader())
 		before := way{add: func(ctx context.Context, name string) (int, error) { return old.Do(ctx, n, name) }}
@@ -326,7 +326,7 @@ func TestARouteThatDropsTheContextNeverSaysThatNothingHasChanged(t *testing.T) {
 }
 
 func TestTheClientDoesNotRepeatTheFailureOfARouteThatDropsTheContext(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var total int
 		add, get := counterSteps(t, &total)
 		ways := map[string]func(http.ResponseWriter, error){
@@ -365,7 +365,7 @@ func TestTheClientDoesNotRepeatTheFailureOfARouteThatDropsTheContext(t *testing.
 }
 
 func TestTheClientRepeatsARouteThatDropsTheContextButPassesItsOwnKey(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var total, calls int
 		add, get := counterSteps(t, &total)
 		for how, reply := range replies {
@@ -394,7 +394,7 @@ func TestTheClientRepeatsARouteThatDropsTheContextButPassesItsOwnKey(t *testing.
 }
 
 func TestAGetWithAKeyIsAppliedOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		by := typedWay(t, startTypedTable(t), "Do")
 		for range 2 {
 			r := httptest.NewRequest("GET", "/next", nil)
@@ -406,7 +406,7 @@ func TestAGetWithAKeyIsAppliedOnce(t *testing.T) {
 
 // Status, and Reply behind some middleware, write "no" for these failures, because they see only the error.
 func TestTheClientNeverReportsAnAppliedWriteAsNotApplied(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		add, get := counterSteps(t, new(int))
 		unseen := context.Background()
 		routes := map[string]func(*http.Request) error{
@@ -444,7 +444,7 @@ func TestTheClientNeverReportsAnAppliedWriteAsNotApplied(t *testing.T) {
 }
 
 func TestAnErrorWarnsOnceOfAnEarlierAttempt(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		by := plainWay(t, "Apply")
 		answer := attempt(t, "k", func(w http.ResponseWriter, r *http.Request) {
 			Reply(w, 0, tooLate(r.Context(), func(ctx context.Context) error { _, err := by.add(ctx, "a"); return err }))
@@ -471,12 +471,12 @@ func checkFailureAfterCommand(t *testing.T, by way) {
 func TestAFailureAfterAnyKindOfCommandSaysMaybe(t *testing.T) {
 	slow.Test(t)
 	eachWay(t, checkFailureAfterCommand)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork(1)
 		startProcess(t, network, "n1", "acme")
 		checkFailureAfterCommand(t, typedWay(t, startProcess(t, network, "n2").Group("acme"), "Apply"))
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return wrapperMachine{tableApp.NewMachine()} })
 		checkFailureAfterCommand(t, way{add: func(ctx context.Context, _ string) (int, error) {
 			_, err := g.Node(g.Leader()).Apply(ctx, []byte(wrapperCommand))

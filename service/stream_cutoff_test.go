@@ -8,11 +8,10 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // sleepingConn is the connection of a client whose machine may fall asleep, and then reads nothing at all.
@@ -85,7 +84,7 @@ func TestAStalledStreamDoesNotDelayAShutdown(t *testing.T) {
 		for _, h2 := range []bool{false, true} {
 			for _, timeout := range []time.Duration{10 * time.Second, 0} {
 				t.Run(fmt.Sprintf("%s, HTTP/2 %v, timeout %v", name, h2, timeout), func(t *testing.T) {
-					bubble.Test(t, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
 						took, err := streamThroughShutdown(t, Config{RequestTimeout: timeout}, h2, client)
 						require.Error(t, err)
 						require.Less(t, took, 3*time.Second)
@@ -98,7 +97,7 @@ func TestAStalledStreamDoesNotDelayAShutdown(t *testing.T) {
 
 func TestAShutdownCutsOffNoStreamThatIsRead(t *testing.T) {
 	for _, h2 := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			read := make(chan error, 1)
 			_, err := streamThroughShutdown(t, Config{RequestTimeout: 10 * time.Second}, h2, func(body io.Reader, _ *atomic.Bool) {
 				_, err := io.Copy(io.Discard, body)

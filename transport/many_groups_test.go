@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -74,7 +73,7 @@ func TestRegistryDecodesLikeDecode(t *testing.T) {
 }
 
 func TestNoKindOrGroupCrowdsOutAnother(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := registryOf(t, 100)
 		served := func(kind RequestKind, groups, requests int) int {
 			refused := make(chan error, requests)

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // echo is a handler that serves requests with what they say, and counts them.
@@ -27,7 +25,7 @@ func request(body string) *Request {
 }
 
 func TestNetworkCallsUseTheSameLinks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, h := NewNetwork(1), &echo{}
 		a, b := n.Transport("a"), n.Transport("b")
 		defer a.Close()
@@ -79,7 +77,7 @@ func TestNetworkCallsUseTheSameLinks(t *testing.T) {
 
 func TestNetworkCallsDoNotChangeTheFaultsOfMessages(t *testing.T) {
 	run := func(calls int) (got []uint64) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n := NewNetwork(7)
 			a, _, in := pair(t, n)
 			n.SetLink("a", "b", Link{Drop: 0.5})

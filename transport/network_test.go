@@ -11,7 +11,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -71,7 +70,7 @@ func sequence(first, last uint64) (out []uint64) {
 }
 
 func TestNetworkDeliversInOrder(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := NewNetwork(1)
 		a, _, in := pair(t, n)
 		start := time.Now()
@@ -84,7 +83,7 @@ func TestNetworkDeliversInOrder(t *testing.T) {
 }
 
 func TestNetworkDelayKeepsOrderAndReorderDoesNot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := NewNetwork(2)
 		a, _, in := pair(t, n)
 		n.SetLink("a", "b", Link{DelayMin: 5 * time.Millisecond, DelayMax: 20 * time.Millisecond})
@@ -107,7 +106,7 @@ func TestNetworkDelayKeepsOrderAndReorderDoesNot(t *testing.T) {
 
 func TestNetworkDropsAndDuplicatesByTheSeed(t *testing.T) {
 	run := func(seed uint64) (got []uint64) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n := NewNetwork(seed)
 			a, _, in := pair(t, n)
 			n.SetLink("a", "b", Link{Drop: 0.3, Duplicate: 0.3})
@@ -128,7 +127,7 @@ func TestNetworkDropsAndDuplicatesByTheSeed(t *testing.T) {
 }
 
 func TestNetworkCutAndPartition(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := NewNetwork(3)
 		a, b, in := pair(t, n)
 		c := n.Transport("c")
@@ -168,7 +167,7 @@ func TestNetworkCutAndPartition(t *testing.T) {
 }
 
 func TestNetworkRefusesWhatIsNotMeantForTheMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := NewNetwork(4)
 		a, _, in := pair(t, n)
 		for _, change := range []func(*raft.Message){
@@ -189,7 +188,7 @@ func TestNetworkRefusesWhatIsNotMeantForTheMember(t *testing.T) {
 }
 
 func TestNetworkBoundsItsQueues(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := NewNetwork(5)
 		a, _, in := pair(t, n)
 		n.SetLink("a", "b", Link{DelayMin: time.Second, DelayMax: time.Second})
@@ -206,7 +205,7 @@ func TestNetworkBoundsItsQueues(t *testing.T) {
 }
 
 func TestNetworkRestart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := NewNetwork(6)
 		a, b, in := pair(t, n)
 		require.Same(t, b, n.Transport("b"))
@@ -235,7 +234,7 @@ type broken struct {
 func (h *broken) StreamBroken(from raft.PeerID) { h.from = append(h.from, from) }
 
 func TestNetworkReportsBrokenStreams(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, h := NewNetwork(9), &broken{}
 		b := n.Transport("b")
 		defer b.Close()
@@ -256,7 +255,7 @@ func TestNetworkReportsBrokenStreams(t *testing.T) {
 
 // TestNetworkBreaks links under two transports that stay open.
 func TestNetworkBreaks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, h := NewNetwork(9), &broken{}
 		a, b := n.Transport("a"), n.Transport("b")
 		defer a.Close()

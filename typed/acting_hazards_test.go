@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -21,7 +21,7 @@ import (
 // and what a program may do in a hurry.
 
 func TestAFormerLeaderEndsNoLeaseThatWasRenewed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		g.Apply(a.grant.Encode(Grant{"a", 4 * time.Second}))
@@ -38,7 +38,7 @@ func TestAFormerLeaderEndsNoLeaseThatWasRenewed(t *testing.T) {
 }
 
 func TestElectionsDoNotProlongALease(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		g.Apply(a.grant.Encode(Grant{"a", 4500 * time.Millisecond}))
@@ -78,7 +78,7 @@ func startTicker(t *testing.T, at time.Time, step time.Duration) (n *node.Node, 
 
 func TestAlarmAtATimeThatOverflowsNanoseconds(t *testing.T) {
 	for year, want := range map[int]int{1000: 1, 2263: 0, 9999: 0} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			_, rings := startTicker(t, time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC), time.Hour)
 			time.Sleep(2 * time.Minute)
 			require.Equal(t, want, rings(), "in %d", year)
@@ -89,7 +89,7 @@ func TestAlarmAtATimeThatOverflowsNanoseconds(t *testing.T) {
 // So it is with many leases: the next one has ended before the command for the last has returned.
 func TestAlarmThatIsAlwaysDueAgainIsPacedAndNotLate(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, rings := startTicker(t, time.Now(), 0)
 		time.Sleep(time.Second)
 		require.InDelta(t, 75, rings(), 26)
@@ -99,7 +99,7 @@ func TestAlarmThatIsAlwaysDueAgainIsPacedAndNotLate(t *testing.T) {
 }
 
 func TestAlarmWorksOffABacklogWithoutPauses(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newLeases()
 		g := rafttest.New(t, 1, a.NewMachine, quiet)
 		for i := range 100 {
@@ -115,7 +115,7 @@ func TestAlarmWorksOffABacklogWithoutPauses(t *testing.T) {
 }
 
 func TestAReaderMissesNothingThatItsMemberGetsInASnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet, rafttest.WithOptions(func(o *node.Options) {
 			o.Snapshot = node.SnapshotPolicy{Keep: 1, TrailingEntries: -1}
@@ -139,7 +139,7 @@ func TestAReaderMissesNothingThatItsMemberGetsInASnapshot(t *testing.T) {
 // The deliveries are new, and one entry after the other exceeds the limit before a receipt can
 // come. One of them is also slower than the other.
 func TestDeliveryGetsAllOfALargeFirstBurst(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, quick, slow := newLeases(), &receiver{}, &receiver{refuse: func(int) bool { return true }}
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return a.NewMachine() }, quiet)
 		g.Apply(a.limit.Encode(300))
@@ -170,7 +170,7 @@ func TestDeliveryGetsAllOfALargeFirstBurst(t *testing.T) {
 }
 
 func TestDeliveryThatIgnoresItsContextDoesNotBlockStop(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, hung := newLeases(), make(chan none)
 		defer close(hung)
 		a.changes.Deliver("hook", func(context.Context, string, []typed.Event[Change]) error {

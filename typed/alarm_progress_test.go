@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -97,7 +98,7 @@ type pacedJob struct {
 func testPaces(t *testing.T, due time.Time, jobs map[string]pacedJob) {
 	for name, c := range jobs {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n, write := startEndlessJob(t, 100*time.Millisecond, due, c.ring)
 				time.Sleep(62 * time.Second)
 
@@ -122,7 +123,7 @@ func testPaces(t *testing.T, due time.Time, jobs map[string]pacedJob) {
 
 func TestAlarmThatMakesProgressRingsAtMostOnceAMillisecond(t *testing.T) {
 	for sync, want := range map[time.Duration]int{0: 100, 2 * time.Millisecond: 50} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n, _ := startEndlessJob(t, sync, time.Unix(0, 0), func(j *endlessJob, _ raft.Entry) { j.Done++ })
 			time.Sleep(20 * time.Millisecond)
 			before := n.Status().Commit
@@ -133,7 +134,7 @@ func TestAlarmThatMakesProgressRingsAtMostOnceAMillisecond(t *testing.T) {
 }
 
 func TestJobThatMeetsADuplicateIsNotCalledNormal(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := newRoster("Mail", typed.Unique())
 		due := func(r *roster) (at time.Time) {
 			if r.Puts > 0 && r.Puts < 6 {
@@ -214,7 +215,7 @@ func TestLongJobWaitsOnlyForAFollowerThatAdvances(t *testing.T) {
 }
 
 func TestPrefetchRunsAnAlarmOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newTurnstile(typed.Isolated(), func(*turnstile) {})
 		a.disk.Slow = true
 		job := typed.Alarm(a.App, "job", func(*turnstile) time.Time { return time.Time{}.Add(-1) },

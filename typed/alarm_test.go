@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -32,7 +32,7 @@ func warning(n *node.Node, kind string) string {
 }
 
 func TestAlarmRingsOnTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		n := leaderOf(g)
@@ -68,7 +68,7 @@ func TestAlarmDoesNotNeedRearming(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ctx, a := t.Context(), newLeases()
 				g := rafttest.New(t, 3, a.NewMachine, quiet)
 				g.Apply(a.grant.Encode(Grant{"a", 10 * time.Second}))
@@ -86,7 +86,7 @@ func TestAlarmDoesNotNeedRearming(t *testing.T) {
 func TestAlarmThatStaysDueIsPacedAndReported(t *testing.T) {
 	slow.Test(t)
 	type State struct{ At time.Time }
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := typed.New[State]()
 		set := typed.Command(app, "set", func(s *State, e raft.Entry, on bool) (none, error) {
 			s.At = time.Time{}
@@ -135,7 +135,7 @@ func TestSimulateRingsAlarms(t *testing.T) {
 }
 
 func TestBackgroundWork(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newLeases()
 		var running atomic.Int64
 		typed.Background(a.App, func(ctx context.Context, group string, n *node.Node) {

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -122,7 +121,7 @@ func requireWouldPanic(t *testing.T, err error) {
 }
 
 func TestAtomicCommandThatFailsChangesNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 3, h.NewMachine, quiet)
 		g.Crash("n3") // it never reports its program, which must not turn the rollback off
@@ -142,7 +141,7 @@ func TestAtomicCommandThatFailsChangesNothing(t *testing.T) {
 }
 
 func TestCommandThatWouldPanicIsNotAppended(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, h, log, level := t.Context(), newHall(), new(warnings), new(slog.LevelVar)
 		g := rafttest.New(t, 3, h.NewMachine, rafttest.WithOptions(func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level}))
@@ -184,7 +183,7 @@ func TestCommandThatWouldPanicIsNotAppended(t *testing.T) {
 func TestTrialSeesCommandsThatHaveCompleted(t *testing.T) {
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ctx, h := t.Context(), newHall()
 				g := rafttest.New(t, 3, h.NewMachine, quiet)
 				must(h.put.Do(ctx, g.Node("n1"), freeSeats("gone")))
@@ -216,7 +215,7 @@ func TestTrialSeesCommandsThatHaveCompleted(t *testing.T) {
 }
 
 func TestRetryGetsItsFirstResultAlthoughItWouldPanicNow(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 1, h.NewMachine, quiet)
 		n, hold := g.Node("n1"), hallHold{User: "ann", Seats: []string{"a"}}
@@ -242,7 +241,7 @@ func TestRetryGetsItsFirstResultAlthoughItWouldPanicNow(t *testing.T) {
 }
 
 func TestTrialDoesNotMakeNoForwardWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 3, h.NewMachine, quiet)
 		leader, cmd := g.Leader(), h.put.Encode(freeSeats("a"))
@@ -266,7 +265,7 @@ func TestTrialDoesNotMakeNoForwardWait(t *testing.T) {
 }
 
 func TestAlarmThatWouldPanicShowsInTheHealthReport(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, h := t.Context(), newHall()
 		g := rafttest.New(t, 3, h.NewMachine, quiet)
 		n := leaderOf(g)
@@ -288,7 +287,7 @@ func TestAlarmThatWouldPanicShowsInTheHealthReport(t *testing.T) {
 }
 
 func TestOptingInToAtomicInARollingUpgrade(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, old, next := t.Context(), newHall(typed.NoRollback()), newHall()
 		g := newReleases(t, old.NewMachine)
 		must(old.put.Do(ctx, g.Node("n1"), freeSeats("taken", "1", "2", "3", "4")))
@@ -335,7 +334,7 @@ func TestSmallFieldThatGrowsShowsInTheHealthReport(t *testing.T) {
 		l.Numbers = make([]int64, n)
 		return none{}, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, app.NewMachine, quiet).Node("n1")
 		for range 2 {
 			must(resize.Do(t.Context(), n, 150_000))
@@ -349,7 +348,7 @@ func TestSmallFieldThatGrowsShowsInTheHealthReport(t *testing.T) {
 }
 
 func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, h, log := t.Context(), newHall(typed.NoRollback()), new(warnings)
 		g := rafttest.New(t, 1, h.NewMachine, rafttest.WithOptions(func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -391,7 +390,7 @@ func TestFixThatReturnsAnErrorStopsNoOlderMember(t *testing.T) {
 		}
 		return h.Hold(e, hold)
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, bad := t.Context(), hallHold{User: "ann", Seats: []string{"a"}}
 		g := newReleases(t, buggy.NewMachine)
 		g.deploy(fixed.NewMachine, "n3")
@@ -421,7 +420,7 @@ func TestAlarmThatIsFixedWithSinceStopsNoOlderMember(t *testing.T) {
 	typed.Command(fixed, "hold", (*hall).Hold)
 	typed.Alarm(fixed, "expire", (*hall).NextExpiry, func(h *hall, _ raft.Entry) { h.Expires = typed.Map[int64, string]{} },
 		typed.Since(2))
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, g := t.Context(), newReleases(t, buggy.NewMachine)
 		must(buggy.put.Do(ctx, g.Node("n1"), freeSeats("a")))
 		must(buggy.hold.Do(ctx, g.Node("n1"), hallHold{"ann", []string{"a"}, time.Second}))

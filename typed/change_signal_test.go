@@ -2,16 +2,15 @@ package typed
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestManyWatchesAreWokenTogetherAfterAPause(t *testing.T) {
 	for waiters, pause := range map[int]time.Duration{1: 0, 99: 0, 100: time.Millisecond, 20_000: 50 * time.Millisecond} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var s changeSignal
 			wait := func() (changed <-chan struct{}) {
 				for range waiters {

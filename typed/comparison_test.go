@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -58,7 +58,7 @@ func TestQueryThatMutatesTheStateIsDetected(t *testing.T) {
 		slices.Sort(s.Jobs)
 		return s.Jobs, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, _ := comparing(t, app)
 		g.Apply(push.Encode("b"))
 		g.Apply(push.Encode("a"))
@@ -72,7 +72,7 @@ func TestQueryThatMutatesTheStateIsDetected(t *testing.T) {
 
 func TestStatesAreComparedRarelyAndOnlyAfterChanges(t *testing.T) {
 	app, push := newJobList(typed.Codec(json.Marshal, json.Unmarshal))
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, log := comparing(t, app)
 		time.Sleep(comparedWithin)
 		require.Zero(t, lastComparison(g))
@@ -101,7 +101,7 @@ func TestStatesAreComparedRarelyAndOnlyAfterChanges(t *testing.T) {
 // compaction, or for a member that lags.
 func TestARestartOrAMemberThatIsDownDoesNotSpoilAComparison(t *testing.T) {
 	_, app, tag := catalogs()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, _ := comparing(t, app)
 		g.Apply(tag.Encode(tagging{"a", "new"}))
 		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
@@ -126,7 +126,7 @@ func TestAStateWithALongPauseIsNotCompared(t *testing.T) {
 		s.Pause = d
 		return none{}, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, log := comparing(t, app)
 		setPause := func(d time.Duration) {
 			g.Apply(slow.Encode(d))
@@ -167,7 +167,7 @@ func TestAnUnstableEncodingRaisesNoFalseAlarm(t *testing.T) {
 		}
 		return none{}, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, log := comparing(t, app)
 		g.Apply(see.Encode(20))
 		time.Sleep(comparedWithin)

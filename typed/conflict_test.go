@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -96,7 +97,7 @@ func TestMajorityPrevailsInANewGroup(t *testing.T) {
 
 func TestIndexIsDeclaredAgainWithOtherFields(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		byMail, without, byNick := newRoster("Mail"), newRoster(""), newRoster("Nick")
 		g := startCrew(t, byMail.NewMachine, time.Millisecond)
 		require.NoError(t, byMail.give(t, g.nodes[0], "ann", "a@"))
@@ -115,7 +116,7 @@ func TestIndexIsDeclaredAgainWithOtherFields(t *testing.T) {
 }
 
 func TestLeadingCanaryDoesNotEnforceAUniqueIndexOnItsNewField(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		old := choreSource{}.build()
 		g := startCrew(t, old.NewMachine, 0)
 		g.start(choreSource{types: 2, unique: "Alias"}.build().NewMachine, 2)
@@ -267,7 +268,7 @@ func TestConflictingCanaryBesideAWitness(t *testing.T) {
 
 func TestDataFromBeforeAnIndexWasDeclaredAgain(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		byMail, without, byNick := newRoster("Mail"), newRoster(""), newRoster("Nick")
 		g := startOnDisk(t, byMail, 3, 1, 2)
 		require.NoError(t, byMail.give(t, g.nodes[0], "ann", "a@"))

@@ -82,7 +82,7 @@ func (a guildApp) joinAll(g *crew, from, to int) {
 }
 
 func TestARestartOnDiskAppliesOnlyTheEndOfTheLog(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, app := t.Context(), newGuild()
 		g := startOnDisk(t, app, 1, 0)
 		app.joinAll(g, 0, 50)
@@ -103,7 +103,7 @@ func TestARestartOnDiskAppliesOnlyTheEndOfTheLog(t *testing.T) {
 
 func TestAServiceMovesToDiskAndBackByRollingRestarts(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app, joined := newGuild(), 0
 		g := startOnDisk(t, app, 3)
 		for _, toDisk := range []bool{true, false, true} {
@@ -125,7 +125,7 @@ func TestAServiceMovesToDiskAndBackByRollingRestarts(t *testing.T) {
 }
 
 func TestMembersInMemoryAndOnDiskRestoreEachOthersBackups(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, app := t.Context(), newGuild()
 		g := startOnDisk(t, app, 3, 0, 1)
 		app.joinAll(g, 0, 30)
@@ -211,7 +211,7 @@ func TestTheStateOfAnotherGroupIsRefused(t *testing.T) {
 }
 
 func TestAMoveToMemoryDoesNotBlameTheDisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := newGuild()
 		g := startOnDisk(t, app, 3, 1)
 		require.NoError(t, os.Mkdir(filepath.Join(g.dirs[1], "typed-state"), 0o700))
@@ -256,7 +256,7 @@ func TestAReadErrorStopsOneMemberAndIsNoAnswer(t *testing.T) {
 }
 
 func TestAReadErrorInAQueryIsAnErrorOfTheMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := newGuild()
 		g := startOnDisk(t, app, 1, 0)
 		app.joinAll(g, 0, 5)
@@ -271,7 +271,7 @@ func TestAReadErrorInAQueryIsAnErrorOfTheMember(t *testing.T) {
 }
 
 func TestAGroupOnDiskGoesOnAfterAllMembersHaveStopped(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := newGuild()
 		g := startOnDisk(t, app, 3, 0, 1, 2)
 		app.joinAll(g, 0, 40)
@@ -339,7 +339,7 @@ func TestACanaryOnDiskIsRolledBackAfterAnInterruptedRestart(t *testing.T) {
 
 // The upgraded member saves no snapshot while the other one is known to have the removed field.
 func TestAMemberWithoutItsStateCompletesAnUpgradeThatRemovesAField(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		old, pay := till(func(s *tillWith, n int64) { s.Sum += n })
 		g := startOnDisk(t, old, 2, 0, 1)
 		must(pay.Do(t.Context(), g.nodes[0], 300))
@@ -357,7 +357,7 @@ func TestAMemberWithoutItsStateCompletesAnUpgradeThatRemovesAField(t *testing.T)
 }
 
 func TestAStateThatNoMemberCanReadIsKept(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		old, _ := till(count1)
 		later, pay := till(countWith)
@@ -378,7 +378,7 @@ func TestAStateThatNoMemberCanReadIsKept(t *testing.T) {
 }
 
 func TestTheOnlyMemberDoesNotStartWithoutItsStateOnDisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := newGuild()
 		g := startOnDisk(t, app, 1, 0)
 		store := filepath.Join(g.dirs[0], "typed-state")
@@ -440,7 +440,7 @@ func TestAStateThatCannotBeEncodedStopsNoMemberOnDisk(t *testing.T) {
 		Counts typed.Map[int, int]
 		Vase   brittle
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, app := t.Context(), typed.New[state]()
 		count := typed.Command(app, "count", func(s *state, _ raft.Entry, crack bool) (int, error) {
 			s.Vase = brittle(crack)
@@ -462,7 +462,7 @@ func TestAStateThatCannotBeEncodedStopsNoMemberOnDisk(t *testing.T) {
 }
 
 func TestChangesThatHaveWaitedGetACheckpointBeforeOneIsDue(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app, disk := typed.New[typed.Map[int, int]](), &kvtest.Disk{}
 		set := typed.Command(app, "set", func(m *typed.Map[int, int], _ raft.Entry, key int) (none, error) {
 			m.Set(key, 1)

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -17,7 +17,7 @@ import (
 )
 
 func TestAStaleQuerySeesTheCallersOwnWrite(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		g := rafttest.New(t, 3, q.NewMachine, quiet)
 		leader, behind := g.Leader(), raft.PeerID("n1")
@@ -37,7 +37,7 @@ func TestAStaleQuerySeesTheCallersOwnWrite(t *testing.T) {
 }
 
 func TestACommandMayExpectATerm(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		g := rafttest.New(t, 3, q.NewMachine, quiet)
 		term := g.Node(g.Leader()).Status().Term
@@ -56,7 +56,7 @@ func TestACommandMayExpectATerm(t *testing.T) {
 }
 
 func TestATableOfKeysThatFillsIsReported(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue(typed.KeyLimits(10*time.Second, 4, 0))
 		g := rafttest.New(t, 1, q.NewMachine, quiet)
 		put := func(key int) error {

@@ -10,12 +10,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -100,7 +100,7 @@ func TestCanaryDoesNotSpreadEventsOfAnotherType(t *testing.T) {
 		`there is no field "Cents"`:     newPayer(func(n int) inBoth { return inBoth{n, 100 * n} }),
 		"removed a field of the events": newPayer(func(int) none { return none{} }),
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, old := t.Context(), newPayer(euros)
 			g := newReleases(t, old.NewMachine)
 			must(old.pay.Do(ctx, g.Node("n1"), []int{5}))
@@ -118,7 +118,7 @@ func TestCanaryDoesNotSpreadEventsOfAnotherType(t *testing.T) {
 
 // These are the manual's steps, while the event waits for its receiver.
 func TestTypeOfEventsChangesInTwoReleases(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, first, second, third := t.Context(), newPayer(euros), newPayer(func(n int) inBoth { return inBoth{Euros: n} }), newPayer(cents)
 		convert := typed.Command(second.App, "convert", func(s *payerState[inBoth], _ raft.Entry, _ none) (none, error) {
 			s.Payments.Rewrite(func(_ string, p *inBoth) { p.Euros, p.Cents = 0, p.Cents+100*p.Euros })
@@ -145,7 +145,7 @@ func TestTypeOfEventsChangesInTwoReleases(t *testing.T) {
 }
 
 func TestBatchesEndBetweenCommands(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, b := t.Context(), newPayer(func(n int) string { return strings.Repeat("x", n) })
 		g := rafttest.New(t, 1, b.NewMachine, quiet)
 		n := leaderOf(g)
@@ -180,7 +180,7 @@ func TestBatchesEndBetweenCommands(t *testing.T) {
 }
 
 func TestLimitCanBeRaisedWhileTheBacklogIsFull(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newActingApp()
 		a.sent.down.Store(true)
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
@@ -222,7 +222,7 @@ func TestLogWithoutAFeedIsTrimmed(t *testing.T) {
 			return none{}, nil
 		})
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		fed, note := release()
 		typed.Feed(fed, "trail", func(s *state) *typed.Log[int] { return &s.Audit.Trail }).
@@ -250,7 +250,7 @@ func TestEachTestHasItsOwnReceiver(t *testing.T) {
 	b := newPayer(euros)
 	b.NewMachine() // another test has started a member
 	for _, amount := range []int{1, 2} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var replaced, added recorder[inEuros]
 			machines := b.payments.WithDelivery(b.payments.WithDelivery(b.NewMachine, "bank", replaced.send), "audit", added.send)
 			g := rafttest.New(t, 1, machines, quiet)
@@ -286,7 +286,7 @@ type errorRecorder struct {
 func (r *errorRecorder) Error(args ...any) { fmt.Fprint(&r.text, args...) }
 
 func TestAlarmThatWaitsForItsVersionSaysSo(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		before, after := typed.New[Ticker](), typed.New[Ticker]()
 		typed.Alarm(after, "tick", func(*Ticker) time.Time { return time.Unix(1, 0) }, func(*Ticker, raft.Entry) {},
 			typed.Since(2))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -47,7 +48,7 @@ func newTicketReleases() (old, next *typed.App[tickets], sell *typed.CommandOf[t
 
 func TestFallbackDoesNotWaitInTheFirstUpgrade(t *testing.T) {
 	old, next, sell := newTicketReleases()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newReleases(t, old.NewMachine)
 		g.requireAllRun()
 		for i, id := range []raft.PeerID{"n3", "n1"} {
@@ -65,7 +66,7 @@ func TestFallbackDoesNotWaitInTheFirstUpgrade(t *testing.T) {
 
 func TestFallbackMeetsAShortDeadlineInTheFirstUpgrade(t *testing.T) {
 	old, next, sell := newTicketReleases()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newReleases(t, old.NewMachine)
 		g.lead("n1")
 		g.deploy(next.NewMachine, "n3")
@@ -119,7 +120,7 @@ func TestCommandsWaitForAFirstVersionThatIsAboutToCome(t *testing.T) {
 
 func TestFallbackServesCallsDuringAnUpgrade(t *testing.T) {
 	old, next, sell := newTicketReleases()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		g := newReleases(t, old.NewMachine)
 		g.deploy(next.NewMachine, "n3")
@@ -164,7 +165,7 @@ func TestFallbackDoesNotDropAFieldOfALaterRelease(t *testing.T) {
 	sell := typed.Command(third, "sell2", func(*tickets, raft.Entry, laterRequest) (string, error) { return "", nil },
 		typed.Since(2), typed.Fallback(typed.Command(third, "sell", (*tickets).Sell),
 			func(r laterRequest) (int, bool) { return r.Count, !r.Urgent }, strconv.Itoa))
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newReleases(t, second.NewMachine)
 		g.requireAllRun()
 		g.deploy(third.NewMachine, "n3")

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -148,7 +148,7 @@ func TestACommandThatIsTooLargeForItsReceiverIsSplit(t *testing.T) {
 		"a large call crashes": {mailing{11, 0}, func(_ context.Context, e []typed.Event[letter]) error { _ = [5]int{}[len(e)]; return nil }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				m := newMailer(t, false, c.accept)
 				n := leaderOf(rafttest.New(t, 1, m.NewMachine, quiet, patient))
 				must(m.post.Do(t.Context(), n, c.mailing))
@@ -161,7 +161,7 @@ func TestACommandThatIsTooLargeForItsReceiverIsSplit(t *testing.T) {
 }
 
 func TestAnOutageSplitsNoCommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
 		m := newMailer(t, false, func(context.Context, []typed.Event[letter]) error {
 			if down.Load() {
@@ -192,7 +192,7 @@ func hangsUntil(end *atomic.Pointer[time.Time]) func(context.Context, []typed.Ev
 }
 
 func TestCallsThatHangSplitNoCommandOfAnAcceptedSize(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var end atomic.Pointer[time.Time]
 		m := newMailer(t, false, hangsUntil(&end))
 		n := leaderOf(rafttest.New(t, 1, m.NewMachine, quiet, patient))
@@ -208,7 +208,7 @@ func TestCallsThatHangSplitNoCommandOfAnAcceptedSize(t *testing.T) {
 
 func TestAFirstEventThatFailsAloneDelaysTheNextSplit(t *testing.T) {
 	for outage := 4 * time.Minute; outage < 15*time.Minute; outage += time.Minute {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var end atomic.Pointer[time.Time]
 			m := newMailer(t, false, hangsUntil(&end))
 			n := leaderOf(rafttest.New(t, 1, m.NewMachine, quiet, patient))
@@ -221,7 +221,7 @@ func TestAFirstEventThatFailsAloneDelaysTheNextSplit(t *testing.T) {
 }
 
 func TestACommandIsSplitAfterItsReceiverHasLoweredItsLimit(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var limit, refused atomic.Int32
 		limit.Store(20)
 		m := newMailer(t, false, func(_ context.Context, events []typed.Event[letter]) error {
@@ -242,7 +242,7 @@ func TestACommandIsSplitAfterItsReceiverHasLoweredItsLimit(t *testing.T) {
 }
 
 func TestDeliverWholeNeverSplits(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var limit atomic.Int32
 		limit.Store(10)
 		m := newMailer(t, true, func(ctx context.Context, events []typed.Event[letter]) error {
@@ -260,7 +260,7 @@ func TestDeliverWholeNeverSplits(t *testing.T) {
 }
 
 func TestASplitCommandContinuesAfterARestartFromASnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var restarted atomic.Bool
 		m := newMailer(t, false, func(ctx context.Context, events []typed.Event[letter]) error {
 			first := events[0].Value.Number
@@ -287,7 +287,7 @@ func TestASplitCommandContinuesAfterARestartFromASnapshot(t *testing.T) {
 func TestLargeCommandsAreDeliveredThroughFaults(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var mu sync.Mutex
 				faults, failures := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
 				m := newMailer(t, false, func(ctx context.Context, events []typed.Event[letter]) error {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -31,7 +31,7 @@ func TestANewWholeDeliveryBeginsWithAWholeCommand(t *testing.T) {
 		{"registered before its first success", 5, 3, []int{7, 8, 9}, []int{5, 6, 7, 8, 9}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				type ledger struct{ Lines typed.Log[int] }
 				const eventBytes = 65
 				newRelease := func() (*typed.App[ledger], *typed.FeedOf[int], *typed.CommandOf[int, int]) {

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -46,7 +46,7 @@ func requireEnds(t *testing.T, f *follower, cause error, text string) {
 }
 
 func TestFollow(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		start := must(a.end.Do(ctx, g.Node("n1"), none{}))
@@ -69,7 +69,7 @@ func TestFollow(t *testing.T) {
 }
 
 func TestFollowWaitsForAMemberThatIsBehindTheCursor(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		g.SameState()
@@ -86,7 +86,7 @@ func TestFollowWaitsForAMemberThatIsBehindTheCursor(t *testing.T) {
 
 // The member returns while the reader's wait has ended, and it checks whether it is cut off.
 func TestFollowYieldsNoEmptyBatchBeforeEventsThatItsMemberHasJustGot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		behind := map[raft.PeerID]raft.PeerID{"n1": "n2", "n2": "n3", "n3": "n1"}[g.Leader()]
@@ -112,7 +112,7 @@ func TestFollowYieldsNoEmptyBatchBeforeEventsThatItsMemberHasJustGot(t *testing.
 }
 
 func TestFollowReportsEveryGap(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newLeases()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		n := g.Node("n2")
@@ -144,7 +144,7 @@ func TestFollowReportsEveryGap(t *testing.T) {
 func TestReadersOfAMemberThatIsCutOffGetAnError(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ctx, a := t.Context(), newLeases()
 				g := rafttest.New(t, 3, a.NewMachine, quiet)
 				id := g.Leader()
@@ -174,7 +174,7 @@ func TestReadersOfAMemberThatIsCutOffGetAnError(t *testing.T) {
 }
 
 func TestDeliveryGetsThroughAReceiverThatFailsNowAndThen(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, r := newLeases(), &receiver{refuse: func(int) bool { return true }}
 		a.changes.Deliver("hook", r.send)
 		g := rafttest.New(t, 1, a.NewMachine, quiet)
@@ -194,7 +194,7 @@ func TestDeliveryGetsThroughAReceiverThatFailsNowAndThen(t *testing.T) {
 }
 
 func TestDeliveryThatIsBehindWarnsAndLosesNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a, r := t.Context(), newLeases(), &receiver{refuse: func(int) bool { return true }}
 		a.changes.Deliver("hook", r.send)
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
@@ -227,7 +227,7 @@ func TestDeliveryThatIsBehindWarnsAndLosesNothing(t *testing.T) {
 }
 
 func TestRemovedDeliveryStopsRetainingEvents(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, r := newLeases(), &receiver{refuse: func(int) bool { return true }}
 		a.changes.Deliver("hook", r.send)
 		g := rafttest.New(t, 1, func() fsm.StateMachine { return a.NewMachine() }, quiet)
@@ -249,7 +249,7 @@ func TestFeedsAndAlarmsUnderChaos(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed+1), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { actUnderChaos(t, seed+1) })
+			synctest.Test(t, func(t *testing.T) { actUnderChaos(t, seed+1) })
 		})
 	}
 }

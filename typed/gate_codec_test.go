@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"net/url"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -78,7 +78,7 @@ func TestACanaryWithAnotherCodecStopsNobody(t *testing.T) {
 	}
 	earlier, _ := jsonShop[jsonLine](strictJSON)
 	later, order := jsonShop[gift](strictJSON)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, g := t.Context(), newReleases(t, earlier.NewMachine)
 		refused := func(id raft.PeerID) {
 			_, err := g.Node(id).Apply(ctx, order.Encode(gift{Gift: true}))
@@ -110,7 +110,7 @@ func TestLossyEncodingOfAQueryOrResultIsAnError(t *testing.T) {
 	command := typed.Command(app, "link", func(s *none, _ raft.Entry, to url.URL) (url.URL, error) {
 		return link(s, to)
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, n := t.Context(), rafttest.New(t, 1, app.NewMachine, quiet).Node("n1")
 		require.Equal(t, "public", must(query.Do(ctx, n, url.URL{Host: "public"})).Host)
 		_, err := query.Do(ctx, n, url.URL{User: url.User("bob")})

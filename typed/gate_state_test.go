@@ -3,13 +3,13 @@ package typed_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -47,7 +47,7 @@ func TestCanaryDoesNotSpreadAnIncompatibleState(t *testing.T) {
 		"added": added, "removed": removed, "renamed": other, "narrowed": narrow,
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ctx := t.Context()
 				app, pay := till(count1)
 				g := newReleases(t, app.NewMachine)
@@ -92,7 +92,7 @@ type discardedSnapshot struct{ fsm.SnapshotWriter }
 func (discardedSnapshot) Write(p []byte) (int, error) { return len(p), nil }
 
 func TestAnUpgradeOfTheStateGoesOn(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		app, pay := till(count1)
 		next, _ := till(countWith)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -58,7 +58,7 @@ func submitted(n *node.Node, cmd []byte) error {
 }
 
 func TestNoCommandIsAppendedThatAMemberCannotApply(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, s := t.Context(), newShops()
 		g := newReleases(t, s.app1.NewMachine)
 		must(s.order1.Do(ctx, g.Node("n1"), order1{"tea", 1}))
@@ -97,7 +97,7 @@ func TestNoCommandIsAppendedThatAMemberCannotApply(t *testing.T) {
 }
 
 func TestANewCommandWaitsForTheLastMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, s := t.Context(), newShops()
 		g := newReleases(t, s.app1.NewMachine)
 		time.Sleep(time.Second)
@@ -156,7 +156,7 @@ func (w wrapper) Apply(e raft.Entry) any {
 }
 
 func TestTheCommandsOfAWrapperPass(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newShops()
 		g := newReleases(t, func() fsm.StateMachine { return wrapper{s.app1.NewMachine()} })
 		require.Equal(t, "pong", g.Apply([]byte("ping")))

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -126,7 +127,7 @@ func TestEditThatIsTooLargeToCheckStopsNoOldMember(t *testing.T) {
 	s := largeShops[fields10000](1)
 	addCommands[fields1000[string]](s.app2, "more", 1)
 	_, unchanged := takes[*int]("other0", typed.NoRollback())
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startCrew(t, s.app1.NewMachine, 0)
 		g.start(s.app2.NewMachine, 2)
 		g.lead(0)

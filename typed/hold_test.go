@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -76,7 +76,7 @@ func imported(t *testing.T, of *node.Node, backup io.Reader, sm fsm.StateMachine
 }
 
 func TestImportedGroupIsHeldUntilItsRelease(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, production, a := t.Context(), newActingApp(), newActingApp()
 		g := rafttest.New(t, 1, production.NewMachine, quiet)
 		backup := pendingBackup(t, g, production)
@@ -106,7 +106,7 @@ func TestMembersImportedWithAndWithoutTheHoldRefuseEachOther(t *testing.T) {
 	slow.Test(t)
 	for name, majorityHeld := range map[string]bool{"two are held": true, "one is held": false} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				production, a, network := newActingApp(), newActingApp(), transport.NewNetwork(1)
 				backup := pendingBackup(t, rafttest.New(t, 1, production.NewMachine, quiet), production)
 				peers := []raft.Peer{{ID: "odd", Addr: "odd:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "n3", Addr: "n3:1"}}
@@ -139,7 +139,7 @@ func TestMembersImportedWithAndWithoutTheHoldRefuseEachOther(t *testing.T) {
 }
 
 func TestHoldOutlastsElectionsRestartsAndSnapshots(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newActingApp()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		backup := pendingBackup(t, g, a)
@@ -174,7 +174,7 @@ func TestHoldOutlastsElectionsRestartsAndSnapshots(t *testing.T) {
 }
 
 func TestRestoreChangesTheHistoryOfEvents(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, a := t.Context(), newActingApp()
 		g := rafttest.New(t, 3, a.NewMachine, quiet)
 		backup := pendingBackup(t, g, a)
@@ -206,7 +206,7 @@ func TestRestoreChangesTheHistoryOfEvents(t *testing.T) {
 }
 
 func TestOnlyASoundTypedBackupCanBeHeld(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newLeases()
 		g := rafttest.New(t, 1, a.NewMachine, quiet)
 		a.put(g, "a")

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -81,7 +81,7 @@ func TestCommandThatWouldMakeAnIndexHugeIsRefused(t *testing.T) {
 		return none{}, nil
 	})
 	long := strings.Repeat("x", 2000)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, app.NewMachine, quiet).Node("n1")
 		for _, command := range []*typed.CommandOf[photo, none]{set, replace} {
 			for _, p := range []photo{{Name: long, Tags: manyTags(1000)}, {Owner: long, Tags: manyTags(1000)}} {

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -72,7 +72,7 @@ func (a rosterApp) give(t *testing.T, to typed.Target, pairs ...string) error {
 }
 
 func TestCommandThatLeavesADuplicateFailsAsAWhole(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := newRoster("Mail", typed.Unique())
 		g := rafttest.New(t, 3, app.NewMachine, rafttest.WithStrictChecks())
 		require.NoError(t, app.give(t, g.Node("n1"), "ann", "a@", "bob", "b@"))
@@ -92,7 +92,7 @@ func TestCommandThatLeavesADuplicateFailsAsAWhole(t *testing.T) {
 }
 
 func TestOnlyOneOfManyConcurrentCommandsGetsAKey(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := newRoster("Mail", typed.Unique())
 		g := startCrew(t, app.NewMachine, 20*time.Millisecond)
 		var accepted atomic.Int32
@@ -151,7 +151,7 @@ func TestAssignedMapIsCheckedForDuplicates(t *testing.T) {
 }
 
 func TestUniqueIndexIsAddedAndRemovedInRollingUpgrades(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		plain, unique := newRoster(""), newRoster("Mail", typed.Unique())
 		g := newReleases(t, plain.NewMachine)
 		requireAgreement := func() {
@@ -199,7 +199,7 @@ func TestCanaryThatDropsAFieldLeavesItsUniqueIndexInForce(t *testing.T) {
 		Puts    int
 		Players typed.Map[string, struct{ Name, Nick string }]
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		unique, canary := newRoster("Mail", typed.Unique()), typed.New[mailless]()
 		typed.Command(canary, "put", func(*mailless, raft.Entry, []player) (int, error) { return 0, nil })
 		g := newReleases(t, unique.NewMachine)
@@ -214,7 +214,7 @@ func TestCanaryThatDropsAFieldLeavesItsUniqueIndexInForce(t *testing.T) {
 }
 
 func TestBackupWithDuplicatesIsRestored(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		plain, unique := newRoster(""), newRoster("Mail", typed.Unique())
 		old := rafttest.New(t, 1, plain.NewMachine).Node("n1")
 		require.NoError(t, plain.give(t, old, "ann", "a@", "bob", "a@"))

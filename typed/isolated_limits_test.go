@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
@@ -13,7 +14,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -71,7 +71,7 @@ func TestIsolatedQueryFreesItsStateInAnIdleGroup(t *testing.T) {
 		time.Sleep(pause)
 		return s.Block[0], nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startAlone(t, app, nil)
 		must(renew.Do(t.Context(), n, 1))
 		time.AfterFunc(time.Second, func() { must(renew.Do(t.Context(), n, 2)) })
@@ -85,7 +85,7 @@ func TestIsolatedQueryFreesItsStateInAnIdleGroup(t *testing.T) {
 
 // Each run but the first of a batch searches the disk until it is ended, which takes a second.
 func TestPrefetchPausesAfterRunsThatReadInVain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const batches, size = 20, 3
 		a := newTurnstile(typed.Isolated(), func(s *turnstile) {
 			for n := (s.Passed + 1) << 20; ; n++ {
@@ -130,7 +130,7 @@ func TestPrefetchEndsItsRunsOnceItCanKeepNoMore(t *testing.T) {
 		}
 		return 0, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk := &kvtest.Disk{Slow: true}
 		m := must(openOn(t, disk, app))
 		require.NoError(t, applyError(m, fill.Encode(files)))

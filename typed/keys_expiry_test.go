@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -15,7 +16,6 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -173,7 +173,7 @@ func (m expiryGate) Gate(id raft.PeerID, _ bool) (string, bridge.CheckCommand) {
 }
 
 func TestExpiringKeyIsPlainWhileALeaderOfRelease15RefusesItsExpiry(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		program := func(refuses bool) func() fsm.StateMachine {
 			return func() fsm.StateMachine { return expiryGate{bridge.MachineOf(q.NewMachine()), refuses} }
@@ -213,7 +213,7 @@ func TestAPanicOnTrialKnowsWhetherAnExpiringKeyIsUnused(t *testing.T) {
 		s.Calls++
 		return 1 / (2 - s.Calls), nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, g := t.Context(), rafttest.New(t, 1, app.NewMachine, quiet)
 		n := g.Node(g.Leader())
 		time.Sleep(time.Second)

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -20,7 +20,7 @@ import (
 )
 
 func TestARetryGetsAnEqualResult(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue(typed.NoRollback())
 		g := rafttest.New(t, 3, q.NewMachine)
 		_, refused := q.claim.Do(ctx, g.Node("n1"), "ann", typed.Key("a"))
@@ -193,7 +193,7 @@ func TestDoRetriesOnlyWithAKey(t *testing.T) {
 		{"k", errs{replaced, lost, stopped}, raft.ErrStopped, raft.Unknown, 3},
 		{"k", errs{notKept, lost, stopped}, raft.ErrStopped, raft.Committed, 3},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			q := newQueue()
 			f := &flaky{direct: newDirect(t, q.NewMachine()), errors: c.errors}
 			job, err := q.enqueue.Do(t.Context(), f, "one", typed.Key(c.key))
@@ -209,7 +209,7 @@ func TestDoRetriesOnlyWithAKey(t *testing.T) {
 }
 
 func TestDoStopsRetryingBeforeTheKeyExpires(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		q, begun := newQueue(typed.KeyLimits(10*time.Second, 0, 0)), time.Now()
 		f := &flaky{direct: newDirect(t, q.NewMachine())}
 		for range 1000 {
@@ -222,7 +222,7 @@ func TestDoStopsRetryingBeforeTheKeyExpires(t *testing.T) {
 }
 
 func TestEachKeyIsAppliedOnceWhileLeadersFail(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		g := rafttest.New(t, 3, q.NewMachine, quiet)
 		var clients sync.WaitGroup

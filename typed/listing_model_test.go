@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/typed"
@@ -63,8 +63,8 @@ func TestListingsMatchAModel(t *testing.T) {
 					t.Logf("replay: go test ./typed -run 'TestListingsMatchAModel/^%d$' -index-seeds %d", seed, seed+1)
 				}
 			})
-			t.Run("memory", func(t *testing.T) { bubble.Test(t, func(t *testing.T) { browseDepot(t, seed, nil) }) })
-			t.Run("disk", func(t *testing.T) { bubble.Test(t, func(t *testing.T) { browseDepot(t, seed, &kvtest.Disk{}) }) })
+			t.Run("memory", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { browseDepot(t, seed, nil) }) })
+			t.Run("disk", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { browseDepot(t, seed, &kvtest.Disk{}) }) })
 		})
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -112,7 +112,7 @@ func TestIsolatedListingEndsWhenItsCallerLeaves(t *testing.T) {
 		})
 	})
 	last := must(squares().List(allNumbers, must(squares().List(allNumbers, "", 4)).Next, 1))
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startAlone(t, app, nil)
 		must(fill.Do(t.Context(), n, none{}))
 		for _, cursor := range []typed.Cursor{"", last.Prev} {

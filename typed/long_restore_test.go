@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -198,7 +199,7 @@ func (g *wharfGroup) callDuring(restore <-chan error) (slowest time.Duration) {
 // The library can't know what a wrapper does with a backup, so commands wait while the wrapper restores one.
 func TestAtomicCommandsOutwaitALongRestore(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newWharfGroup(t, func() fsm.StateMachine { return wrapper{wharfApp.NewMachine()} }, false)
 		require.Greater(t, g.callDuring(g.restore(t.Context(), g.leader())), loadTime/2)
 	})

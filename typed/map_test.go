@@ -14,12 +14,12 @@ import (
 	"sync"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -121,7 +121,7 @@ func TestAGoMapBecomesAMapInARollingUpgrade(t *testing.T) {
 	rafttest.Schema(firstRun{t}, plain, file)
 	rafttest.Schema(t, ordered, file) // fails for any difference
 
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, r := t.Context(), rand.New(rand.NewPCG(1, 2))
 		g := newReleases(t, plain.NewMachine)
 		for _, step := range []struct {
@@ -214,7 +214,7 @@ func TestOnlyCommandsChangeAMap(t *testing.T) {
 	command := typed.Command(app, "count", func(s *section, _ raft.Entry, key string) (int, error) {
 		return count(s, key)
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, g := t.Context(), rafttest.New(t, 1, app.NewMachine, quiet)
 		for i, before := range []func(){func() {}, func() {}, func() {
 			must(g.Node("n1").Snapshot(ctx))
@@ -391,7 +391,7 @@ func TestSnapshotPauseIsLoggedWithItsMethodAndRemedy(t *testing.T) {
 		s.Pause = d
 		return none{}, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, log := t.Context(), new(warnings)
 		g := rafttest.New(t, 1, app.NewMachine, rafttest.WithOptions(func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))

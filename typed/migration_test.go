@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -97,7 +97,7 @@ func TestChangeOfAStoredType(t *testing.T) {
 		p.Euros.Set(price.Item, price.Euros)
 		return none{}, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		g := newReleases(t, first.NewMachine)
 		for i := range 3 {

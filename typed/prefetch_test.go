@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -129,7 +130,7 @@ func TestPrefetchSurvivesARunThatGoesWrong(t *testing.T) {
 }
 
 func TestPrefetchPrecedesTheTrialAndIsNotCounted(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const clients, rounds = 64, 4
 		a := newTurnstile(typed.Isolated(), func(*turnstile) {})
 		a.disk.Slow = true

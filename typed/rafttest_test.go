@@ -6,12 +6,12 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -92,7 +92,7 @@ func TestSimulate(t *testing.T) {
 
 func TestChaosRepeatsWhatDoHasApplied(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, locks.NewMachine, quiet)
 		must(acquire.Do(t.Context(), g.Node("n1"), Request{"a", "ann", time.Second}, typed.Key("k")))
 		must(breakLock.Do(t.Context(), g.Node("n2"), "a"))
@@ -102,7 +102,7 @@ func TestChaosRepeatsWhatDoHasApplied(t *testing.T) {
 }
 
 func TestChaosAlsoRepeatsCommandsWithoutTheirKeys(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		g := rafttest.New(t, 3, q.NewMachine, quiet)
 		must(q.enqueue.Do(t.Context(), g.Node("n1"), "a", typed.Key("k")))
@@ -114,7 +114,7 @@ func TestChaosAlsoRepeatsCommandsWithoutTheirKeys(t *testing.T) {
 func TestAStateThatSavesItself(t *testing.T) {
 	app := typed.New[Journal](typed.NoRollback())
 	add := typed.Command(app, "append", (*Journal).Append)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, app.NewMachine, quiet)
 		must(add.Do(t.Context(), g.Node("n1"), []byte("once"), typed.Key("a")))
 		must(add.Do(t.Context(), g.Node("n1"), []byte("often")))
@@ -166,7 +166,7 @@ func mistakeOf[S any](t *testing.T, f func(*S, raft.Entry, string) (string, erro
 	app := typed.New[S](typed.NoRollback())
 	do := typed.Command(app, "do", f)
 	var test failing
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		test.TB = t
 		done := make(chan struct{})
 		go func() {

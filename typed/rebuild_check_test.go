@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -59,7 +59,7 @@ func TestCommandsAndSnapshotsDoNotCallRebuild(t *testing.T) {
 }
 
 func TestRebuildForABackupRunsInSequenceWithCommands(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		// outside mirrors the state, as a search index beside it would.
 		var outside, overlaps atomic.Int64
 		type counter struct{ N int64 }
@@ -97,7 +97,7 @@ func TestRebuildForABackupRunsInSequenceWithCommands(t *testing.T) {
 func TestSameStateFindsAnIndexThatDiffersFromRebuild(t *testing.T) {
 	app, set := newPhonebook()
 	var test failing
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		test.TB = t
 		done := make(chan struct{})
 		go func() {

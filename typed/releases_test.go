@@ -3,12 +3,12 @@ package typed_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -140,7 +140,7 @@ func upgrading(t *testing.T, s shops) *rafttest.Group {
 }
 
 func TestARollingUpgradeWithSince(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, s := t.Context(), newShops(typed.Since(2))
 		require.EqualValues(t, 2, s.app2.Version())
 		g := upgrading(t, s)
@@ -162,7 +162,7 @@ func TestARollingUpgradeWithSince(t *testing.T) {
 }
 
 func TestSinceNeedsTheVersionInTheOptions(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newShops(typed.Since(2))
 		n := rafttest.New(t, 1, s.app2.NewMachine,
 			rafttest.WithOptions(func(o *node.Options) { o.Version = 0 })).Node("n1")
@@ -202,7 +202,7 @@ func TestSameStateAcceptsResultsThatALaterReleaseHasExtended(t *testing.T) {
 		*count += n
 		return long{Count: *count, Double: 2 * *count}, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newReleases(t, old.NewMachine)
 		for _, id := range threeIDs {
 			g.Apply(add.Encode(0))

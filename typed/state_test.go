@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +18,6 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -85,7 +85,7 @@ func TestAMemberWarnsOfSharedMemory(t *testing.T) {
 		}
 		return none{}, nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		n := rafttest.New(t, 1, app.NewMachine, rafttest.WithOptions(func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -131,7 +131,7 @@ func TestRebuild(t *testing.T) {
 	find := typed.Query(app, "find", func(u *users, mail string) (*user, error) {
 		return u.byMail[mail], nil
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 1, app.NewMachine, quiet)
 		must(join.Do(t.Context(), g.Node("n1"), &user{"ann", "a@b"}))
 		must(g.Node("n1").Snapshot(t.Context()))
@@ -210,7 +210,7 @@ func newShop[O any]() (*typed.App[shop[O]], *typed.CommandOf[O, int]) {
 func TestAnAddedFieldWithItsOwnEncodingLeavesTheOldReleaseAlone(t *testing.T) {
 	before, _ := newShop[plainOrder]()
 	after, order := newShop[discountOrder]()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		release := before.NewMachine
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return release() }, quiet)
 		g.Leader()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -111,7 +112,7 @@ func (c garbledCalls) Call(ctx context.Context, to string, r *transport.Request)
 
 func TestLeaderKeepsItsPatienceBesideMembersThatCannotNameTheirCallers(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startNapper(t)
 		g.stop(0)
 		g.links[0] = garbledCalls{g.net.Transport(g.peers[0].Addr)}

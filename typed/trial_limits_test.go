@@ -7,12 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -65,7 +65,7 @@ func (g *napper) amidTraffic(member int, d time.Duration, opts ...typed.DoOption
 
 func TestCommandThatOutlastsTheLeadersPatienceIsApplied(t *testing.T) {
 	for member := range 2 {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			require.NoError(t, startNapper(t).amidTraffic(member, 12*time.Second, typed.Key("k")))
 		})
 	}
@@ -74,7 +74,7 @@ func TestCommandThatOutlastsTheLeadersPatienceIsApplied(t *testing.T) {
 func TestCommandThatNeverReturnsBlocksOnlyTheLeaderAndTheMemberThatWasCalled(t *testing.T) {
 	slow.Test(t)
 	for member, blocked := range []int{1, 2} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := startNapper(t)
 
 			require.ErrorIs(t, g.amidTraffic(member, 24*time.Hour, typed.Key("k")), context.DeadlineExceeded)
@@ -87,7 +87,7 @@ func TestCommandThatNeverReturnsBlocksOnlyTheLeaderAndTheMemberThatWasCalled(t *
 
 func TestManySlowCommandsAtOnceDeposeNoLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startNapper(t)
 		term := g.nodes[0].Status().Term
 
@@ -104,7 +104,7 @@ func TestManySlowCommandsAtOnceDeposeNoLeader(t *testing.T) {
 
 // The leader's release has corrected the panic with an error, and the followers' has not.
 func TestLargeErrorOfACorrectedCommandStopsNoOlderMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fixed := newWorkshop(func(_ *workshop, _ raft.Entry, id uint64) (int, error) {
 			return 0, fmt.Errorf("%s: %w", strings.Repeat("x", int(id)), errNoJob)
 		})

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -124,7 +124,7 @@ func TestLeaderRunsACommandTwiceUnderSteadyArrivals(t *testing.T) {
 	slow.Test(t)
 	for _, l := range steadyLoads {
 		t.Run(l.String(), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				runs, p99 := l.run(t, 1000, func() {})
 				require.Equal(t, 2.0, runs)
 				require.LessOrEqual(t, p99, 1.3)

@@ -2,11 +2,11 @@ package typed_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -28,7 +28,7 @@ func startDivider(t *testing.T) (*rafttest.Group, *typed.CommandOf[int, int]) {
 
 func TestSubmitReportsAPanicThatALaterCommandWouldPrevent(t *testing.T) {
 	for _, id := range []raft.PeerID{"n1", "n2"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g, divide := startDivider(t)
 			first := make(chan error, 1)
 
@@ -43,7 +43,7 @@ func TestSubmitReportsAPanicThatALaterCommandWouldPrevent(t *testing.T) {
 }
 
 func TestSubmitReportsNoPanicOnAStateThatIsNeverCommitted(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, divide := startDivider(t)
 		g.Partition([]raft.PeerID{"n1"}, []raft.PeerID{"n2", "n3"})
 		g.Node("n1").Submit(divide.Encode(5), func(node.Result, error) {})

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -15,7 +16,6 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -105,7 +105,7 @@ func eachNetwork(t *testing.T, test func(t *testing.T, w workshopApp, g *crew, b
 	for _, roundTrip := range []time.Duration{2 * time.Millisecond, 70 * time.Millisecond} {
 		for _, failover := range []bool{false, true} {
 			t.Run(fmt.Sprint(roundTrip, " failover ", failover), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w := newWorkshop((*workshop).Cancel)
 					g := startCrew(t, w.NewMachine, roundTrip)
 					var cut sync.WaitGroup
@@ -227,7 +227,7 @@ func TestSecondOfTwoCancelsIsRefused(t *testing.T) {
 }
 
 func TestWriteThroughAFollowerTakesTwoRoundTrips(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const roundTrip = 100 * time.Millisecond // up to 120 ms
 		w := newWorkshop((*workshop).Cancel)
 		g := startCrew(t, w.NewMachine, roundTrip)
@@ -260,7 +260,7 @@ func (w workshopApp) withoutTrials() fsm.StateMachine {
 }
 
 func TestFollowerTriesCommandsWhileItsLeaderDoesNot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorkshop((*workshop).Cancel)
 		g := startCrew(t, w.withoutTrials, 2*time.Millisecond)
 		g.start(w.NewMachine, 1)
@@ -282,7 +282,7 @@ func TestWrongClockOfAFollowerRefusesNothing(t *testing.T) {
 	w := newWorkshop((*workshop).Cancel)
 	for name, leader := range map[string]func() fsm.StateMachine{"an atomic leader": w.NewMachine, "another leader": w.withoutTrials} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newCrew(t, 5, 2*time.Millisecond)
 				for i := 2; i < 5; i++ {
 					g.peers[i].Priority, g.lag[i] = raft.NeverLeader, time.Minute
@@ -318,7 +318,7 @@ func TestFixIsRolledOutInPlaceWhileBadRequestsContinue(t *testing.T) {
 	for want, fixed := range map[error]workshopApp{
 		errNoJob: newWorkshop(answering(errNoJob)), nil: newWorkshop(answering(nil), typed.Since(2)),
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			buggy := newWorkshop((*workshop).Cancel)
 			g := startCrew(t, buggy.NewMachine, 2*time.Millisecond)
 			programs := []workshopApp{buggy, buggy, buggy}
@@ -343,7 +343,7 @@ func TestFixIsRolledOutInPlaceWhileBadRequestsContinue(t *testing.T) {
 }
 
 func TestCommandThatPanicsOnlyOnTheLeaderIsRefusedInTheEnd(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		buggy := newWorkshop((*workshop).Cancel)
 		lenient := newWorkshop(func(*workshop, raft.Entry, uint64) (int, error) { return 0, nil })
 		g := startCrew(t, buggy.NewMachine, 2*time.Millisecond)

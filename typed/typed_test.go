@@ -7,13 +7,13 @@ import (
 	"errors"
 	"math/big"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -22,7 +22,7 @@ import (
 )
 
 func TestErrorsOfMethods(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		g := rafttest.New(t, 1, q.NewMachine)
 		n := g.Node("n1")
@@ -52,7 +52,7 @@ func TestErrorsOfMethods(t *testing.T) {
 }
 
 func TestResultsShareNothingWithTheState(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		n := rafttest.New(t, 1, q.NewMachine).Node("n1")
 		jobs := []Job{must(q.enqueue.Do(ctx, n, "one")), must(q.enqueue.Do(ctx, n, "two"))}
@@ -66,7 +66,7 @@ func TestResultsShareNothingWithTheState(t *testing.T) {
 }
 
 func TestReadOptions(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		g := rafttest.New(t, 3, q.NewMachine, quiet)
 		g.SameState()
@@ -84,7 +84,7 @@ func TestReadOptions(t *testing.T) {
 }
 
 func TestWatch(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		g := rafttest.New(t, 3, q.NewMachine, quiet)
 		watch := func(ctx context.Context, n *node.Node) <-chan []string {
@@ -133,7 +133,7 @@ func TestPanics(t *testing.T) {
 		return 1 / n, nil
 	})
 	at := typed.Query(app, "at", func(s *[]int, i int) (int, error) { return (*s)[i], nil })
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		n := rafttest.New(t, 1, app.NewMachine, quiet).Node("n1")
 		require.Panics(t, func() { _, _ = at.Do(ctx, n, 0) })
@@ -187,7 +187,7 @@ func TestValuesThatCantBeEncoded(t *testing.T) {
 }
 
 func TestAnotherApplicationIsRefused(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		n := rafttest.New(t, 1, bank.NewMachine).Node("n1")
 		_, err := q.enqueue.Do(t.Context(), n, "one")
@@ -285,7 +285,7 @@ func TestCodec(t *testing.T) {
 }
 
 func TestEncodedCommands(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		n := rafttest.New(t, 1, q.NewMachine, rafttest.WithSessions()).Node("n1")
 		r := must(must(n.NewSession(ctx)).Apply(ctx, q.enqueue.Encode("one")))
@@ -302,7 +302,7 @@ func TestEncodedCommands(t *testing.T) {
 }
 
 func TestVerifyAndBackups(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), newQueue()
 		g := rafttest.New(t, 3, q.NewMachine)
 		for _, worker := range []string{"a", "b", "c", "d", "e", "f", "g", "h", "i"} {
@@ -327,7 +327,7 @@ func TestVerifyAndBackups(t *testing.T) {
 }
 
 func TestUnderTheAutopilotAndInAHost(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, q, network := t.Context(), newQueue(), transport.NewNetwork(1)
 		listen := func(addr string) transport.Transport {
 			tr := network.Transport(addr)

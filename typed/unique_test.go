@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -20,7 +20,7 @@ func TestProgramTellsWhichIndexHasRefused(t *testing.T) {
 	app := newRoster("")
 	byMail := typed.Index[string](app.App, "mail", players, "Mail", typed.Unique())
 	byNick := typed.Index[string](app.App, "nick", players, "Nick", typed.Unique())
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, app.NewMachine)
 		must(app.put.Do(t.Context(), g.Node("n1"), []player{{"ann", "a@", "a"}}))
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -156,7 +157,7 @@ func divergeLeader(g *crew, damage func()) {
 }
 
 func TestDivergedLeaderGivesNoVerdict(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, apps := startCashBoxes(t)
 		divergeLeader(g, func() { must(apps[0].damage.Do(t.Context(), g.nodes[0], none{})) })
 		time.AfterFunc(time.Minute, func() { must(g.nodes[0].ChangePeers(t.Context(), node.SetPriority("n3", 0))) })
@@ -169,7 +170,7 @@ func TestDivergedLeaderGivesNoVerdict(t *testing.T) {
 }
 
 func TestDivergedLeaderDeliversNoEvent(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, apps := startCashBoxes(t, typed.NoRollback())
 		must(apps[1].pay.Do(t.Context(), g.nodes[1], 1))
 		time.Sleep(time.Minute)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/jraft-go/jraft/admin/grpchealth"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -49,7 +48,7 @@ func serve(t *testing.T, n *node.Node) *bufconn.Listener {
 }
 
 func TestClientsFollowTheLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork(1)
 		peers := []raft.Peer{{ID: "n1", Addr: "n1:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "n3", Addr: "n3:1"}}
 		nodes, listeners := map[raft.PeerID]*node.Node{}, map[string]*bufconn.Listener{}

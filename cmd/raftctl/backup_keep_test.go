@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +18,6 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 )
@@ -143,7 +143,7 @@ func TestKeptBackupsOfACluster(t *testing.T) {
 	dir := t.TempDir()
 	var good string
 	var want map[string]string
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3", "n4")
 		want = s.fill("a", "b")
 		keepOne(t, dir, "--keep=1")
@@ -180,7 +180,7 @@ func TestKeptBackupsOfACluster(t *testing.T) {
 			require.WithinRange(t, process.Host().Metrics().LastBackup, began, ended)
 		}
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Hour)
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		s.fill()

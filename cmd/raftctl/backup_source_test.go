@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,6 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
@@ -107,7 +107,7 @@ func requireBackup(t *testing.T, groups int, args ...string) string {
 
 func TestBackupOutlastsAnyTwoBadDisks(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		serveFaultyMembers(t, leaderStatus)
 		for first := range diskFaults {
 			for second := range diskFaults {
@@ -128,7 +128,7 @@ func TestBackupOutlastsAnyTwoBadDisks(t *testing.T) {
 }
 
 func TestSlowBackupIsNotGivenUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		serveFaultyMembers(t, leaderStatus)
 		requireBackup(t, 1, "-a", "slow,hanging,full")
 
@@ -139,7 +139,7 @@ func TestSlowBackupIsNotGivenUp(t *testing.T) {
 }
 
 func TestBackupOfADifferingStateComesFromTheChosenMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for flag, status := range map[string]string{
 			"--diverged": leaderStatus, "--diverged=false": `{"verification": {"disputed": ["n1", "n2"]},` + leaderStatus[1:],
 		} {
@@ -152,7 +152,7 @@ func TestBackupOfADifferingStateComesFromTheChosenMember(t *testing.T) {
 }
 
 func TestStaleBackupNeverFallsBackToAnOlderState(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		backup, err := os.ReadFile(goldenBackup)
 		require.NoError(t, err)
 		serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -205,7 +205,7 @@ var allowEverybody = admin.WithAuthorize(func(*http.Request) error { return nil 
 
 func TestBackupOfHostsOutlastsABadDisk(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		handlers := map[raft.PeerID]http.Handler{}
 		for id, h := range threeHosts(t, "text").Hosts {
 			handlers[id] = admin.HostHandler(h, allowEverybody)
@@ -216,7 +216,7 @@ func TestBackupOfHostsOutlastsABadDisk(t *testing.T) {
 
 func TestBackupOfAClusterOutlastsABadDisk(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		s.fill("a", "b", "c")
 		handlers := map[raft.PeerID]http.Handler{}

@@ -8,13 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	store "github.com/jraft-go/jraft/snapshot"
 )
@@ -88,7 +88,7 @@ func TestDamagedBackupsAreNeitherSavedNorSent(t *testing.T) {
 
 func TestRestoreShowsWhenTheBackupWasTaken(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, dir := virtualSite(t, "shop", 3, "n1", "n2", "n3"), t.TempDir()
 		s.fill("a")
 		filled := time.Now()

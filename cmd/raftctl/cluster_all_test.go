@@ -6,18 +6,18 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 func TestAllGroupsAreCreatedAndVerified(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		s.fill("a")
 		ctl(t, cli.ExitFailed, "create-group", "b", "c/d")
@@ -46,7 +46,7 @@ func TestAllGroupsAreCreatedAndVerified(t *testing.T) {
 
 func TestAllGroupsAreReplaced(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, file := virtualSite(t, "shop", 1, "n1"), filepath.Join(t.TempDir(), "backup")
 		want := s.fill("a", "b")
 		ctl(t, 0, "backup", file)

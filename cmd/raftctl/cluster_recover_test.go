@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -12,7 +13,6 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -26,7 +26,7 @@ func (s *site) listGroups() (list adminjson.ClusterGroups) {
 // A recovery beside a working majority would drop that majority's newer writes.
 func TestRecoverRefusesWhileTheClusterWorks(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3", "n4")
 		s.fill("a", "b")
 		// The only process that raftctl has an address for gets no replica.
@@ -48,7 +48,7 @@ func TestRecoverRefusesWhileTheClusterWorks(t *testing.T) {
 
 func TestMembersNamesAProcessThatARecoveryOfTheDirectoryLeftOut(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		notes := s.fill("a")
 		for _, stop := range s.stops {
@@ -73,7 +73,7 @@ func TestMembersNamesAProcessThatARecoveryOfTheDirectoryLeftOut(t *testing.T) {
 // The test follows the runbook. The drains wait for the restore, and the restore waits until the drains have begun.
 func TestClusterHasLostAMajorityAndAWholeGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3", "n4")
 		s.fill()
 		ctl(t, 0, "drain", "n1", "--yes")
@@ -103,7 +103,7 @@ func TestClusterHasLostAMajorityAndAWholeGroup(t *testing.T) {
 
 func TestDirVerifyCoversTheDirectoryGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		s.fill("damaged", "later")
 		s.stops["n1"]()

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -21,7 +22,6 @@ import (
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -120,7 +120,7 @@ func (s *site) cutUploads(spared int32) {
 
 func TestBrokenGroupsDoNotBlockABackupAndAreRestored(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		endHang = make(chan struct{})
 		t.Cleanup(func() { close(endHang) })
@@ -159,7 +159,7 @@ func TestBrokenGroupsDoNotBlockABackupAndAreRestored(t *testing.T) {
 
 func TestLostGroupHoldsUpNoBackupAndIsRestored(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1", "n2")
 		want := s.fill("a", "b")
 		file := filepath.Join(t.TempDir(), "shop")
@@ -189,7 +189,7 @@ func TestLostGroupHoldsUpNoBackupAndIsRestored(t *testing.T) {
 
 func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		old := virtualSite(t, "shop", 1, "n1")
 		want := old.fill("a", "b", "c")
 		file := filepath.Join(t.TempDir(), "shop")
@@ -226,7 +226,7 @@ func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
 
 func TestGroupIsRestoredUnderAnotherName(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		s.fill("a", "b")
 		one, all := filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "all")
@@ -254,7 +254,7 @@ func TestGroupIsRestoredUnderAnotherName(t *testing.T) {
 func TestRestoreOfALongHistoryTakesFewEntries(t *testing.T) {
 	slow.Test(t)
 	const history = 100_000_000
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		s.fill("young")
 		file := filepath.Join(t.TempDir(), "old")
@@ -297,7 +297,7 @@ func writeOldBackup(t *testing.T, file string, entries raft.Index) {
 
 // A cluster whose directory has version 1 does not offer to stage a group.
 func TestRestoreIntoAClusterInFormat1(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		want := s.fill("a", "b")
 		file := filepath.Join(t.TempDir(), "shop")
@@ -326,7 +326,7 @@ func TestRestoreIntoAClusterInFormat1(t *testing.T) {
 
 func TestRestoreStatesTheSizeOfTheBackup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		s.fill("a")
 		file := filepath.Join(t.TempDir(), "shop")
@@ -361,7 +361,7 @@ func (s *site) holdRequests(path string) {
 
 func TestFailingOrHangingGroupsDoNotBlockBackupOrRestoreOfOthers(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		want := s.fill(strings.Split("abcdefghijkl", "")...)
 		file := filepath.Join(t.TempDir(), "shop")

@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
@@ -21,7 +21,7 @@ func (roomyDisk) Free(string) (int64, error) { return 1 << 40, nil }
 
 func TestDrainWarnsBeforeTheWayBackIsRemoved(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, 1, "n1", "n2")
 		s.virtual = true
 		s.program = func(ctx context.Context, h node.HostOptions, o cluster.Options) (*cluster.Cluster, error) {

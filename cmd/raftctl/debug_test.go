@@ -15,6 +15,7 @@ import (
 	"runtime/pprof"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +23,6 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -174,7 +174,7 @@ func TestDebugOfHosts(t *testing.T) {
 
 func TestDebugOfACluster(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3", "n4")
 		_, files := collect(t)
 		require.Contains(t, files["n1/goroutines.txt"], "goroutine ", "also before the bootstrap")

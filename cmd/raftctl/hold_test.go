@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -14,7 +15,6 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -77,7 +77,7 @@ func (o *outbox) requireSent(t *testing.T, want map[string]int) {
 
 func TestCopiesInAClusterAreHeldReleasedAndDeleted(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o, s := newOutbox(), newSite(t, 3, "n1", "n2", "n3")
 		s.program, s.virtual = programOf(o.app), true
 		s.start(s.ids...).fill()
@@ -157,7 +157,7 @@ const bothChoices = "add --hold for a copy.* add --hold=false if"
 
 func TestBackupOfAClusterActsOnlyInItsOwnGroups(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o, s := newOutbox(), newSite(t, 3, "n1", "n2", "n3")
 		s.program, s.virtual = programOf(o.app), true
 		s.start(s.ids...).fill()
@@ -208,7 +208,7 @@ func TestOtherStateMachinesAreNeitherHeldNorReleased(t *testing.T) {
 }
 
 func TestGroupOfHostsIsNotDeletedWithUndeliveredEvents(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o, options := newOutbox(), newSite(t, 1).hostOptions("n1")
 		h, err := node.NewHost(options)
 		require.NoError(t, err)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +17,6 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/hosttest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -178,7 +178,7 @@ func spoil(t *testing.T, pattern, text string) {
 func TestDirectoryOfAHost(t *testing.T) {
 	slow.Test(t)
 	t.Chdir(t.TempDir())
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := threeHosts(t, "first")
 		dir := c.Dir("n3")
 		_, err := c.Member("n3", "..").Snapshot(t.Context())
@@ -222,7 +222,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 func TestRecoverHosts(t *testing.T) {
 	slow.Test(t)
 	t.Setenv(remote.AddrVariable, "")
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		all := []raft.PeerID{"n1", "n2", "n3", "n4", "n5"}
 		c := hosttest.New(t, all...)
 		c.Found("intact", "n1", "n2", "n3")
@@ -265,7 +265,7 @@ func TestRecoverHosts(t *testing.T) {
 
 func TestRecoverRefusesDirectoriesOfTwoBootstraps(t *testing.T) {
 	t.Setenv(remote.AddrVariable, "")
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		found := func(only raft.GroupID, on raft.PeerID) string {
 			c := hosttest.New(t, "n1", "n2", "n3")
 			c.Found("both", "n1", "n2", "n3")

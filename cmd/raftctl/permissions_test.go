@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -49,7 +49,7 @@ func TestPermissionsOutlastLaterEvents(t *testing.T) {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%s/%s/%s", p.layer, p.name, kind, log), func(t *testing.T) {
-					bubble.Test(t, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
 						f := p.usedIn(t, t.TempDir(), kind, log == "compacted")
 						f.laterEvents(i + j)
 					})

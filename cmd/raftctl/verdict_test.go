@@ -13,12 +13,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -212,7 +212,7 @@ func TestVerdicts(t *testing.T) {
 	record := func(kind string, cases map[string]answers, commands ...string) {
 		for _, name := range slices.Sorted(maps.Keys(cases)) {
 			fmt.Fprintf(&got, "=== %s: %s\n", kind, name)
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				for _, line := range commands {
 					got.WriteString(canned{cases[name], kind == "Hosts"}.transcript(t, line))
 				}

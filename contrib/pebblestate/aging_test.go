@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -77,7 +77,7 @@ const maxLookupBlocks = 24
 
 func TestAging(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs, r := vfs.NewMem(), seeded(1)
 		s := open(t, fs).(*store)
 		defer func() { require.NoError(t, s.Close()) }()
@@ -153,7 +153,7 @@ func TestScansStopReadingPurgedValues(t *testing.T) {
 	slow.Test(t)
 	for _, descending := range []bool{false, true} {
 		t.Run(fmt.Sprint("descending=", descending), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				const records, purged = 6000, 1500
 				s, r := open(t, vfs.NewMem()).(*store), seeded(1)
 				defer func() { require.NoError(t, s.Close()) }()
@@ -185,7 +185,7 @@ func TestScansStopReadingPurgedValues(t *testing.T) {
 func TestFilesShrinkAfterAPurgeWithoutScans(t *testing.T) {
 	for _, isScattered := range []bool{false, true} {
 		t.Run(fmt.Sprint("scattered=", isScattered), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				const records, purged, valueBytes = 2000, 1500, 2000
 				s, r := open(t, vfs.NewMem()).(*store), seeded(1)
 				defer func() { require.NoError(t, s.Close()) }()

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -35,7 +35,7 @@ func (e *watchedEngine) OpenStore(ctx context.Context, o kv.Options) (kv.Store, 
 }
 
 func TestIdleGroupsOfAHostShareACacheAndWriteTheirChanges(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const valueBytes = 40 << 10
 		type state struct{ Values typed.Map[int, []byte] }
 		app := typed.New[state]()

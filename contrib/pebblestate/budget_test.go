@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -65,7 +64,7 @@ func TestOnlyTheStoresOfABudgetShareACache(t *testing.T) {
 }
 
 func TestStoresTakeTurnsToCompact(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var b kv.Budget
 		var begun atomic.Int64
 		n := 2 * maxCompactions()
@@ -86,7 +85,7 @@ func TestStoresTakeTurnsToCompact(t *testing.T) {
 
 func TestStoresThatAreStuckInACompactionGiveUpTheirTurns(t *testing.T) {
 	for _, fault := range []error{syscall.ENOSPC, syscall.EIO} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var b kv.Budget
 			for range maxCompactions() {
 				var isFaulty atomic.Bool
@@ -116,7 +115,7 @@ func TestStoresThatAreStuckInACompactionGiveUpTheirTurns(t *testing.T) {
 }
 
 func TestStoresTakeTurnsForTheDailyVerification(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var (
 			b       kv.Budget
 			isArmed atomic.Bool
@@ -145,7 +144,7 @@ func TestStoresTakeTurnsForTheDailyVerification(t *testing.T) {
 }
 
 func TestOpeningTakesFewSyncs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var syncs atomic.Int64
 		fs := inject(vfs.NewMem(), func(op errorfs.Op) error {
 			if op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
@@ -181,7 +180,7 @@ func TestIdleStoresCostLittle(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the test counts the descriptors in /proc")
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const n = 32
 		var b kv.Budget
 		dir := t.TempDir()
@@ -209,7 +208,7 @@ func TestTablesOfEqualStoresStayOpenOnManyCores(t *testing.T) {
 	var b kv.Budget
 	usual := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(usual)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var all []*store
 		// The first store sizes the caches.
 		runtime.GOMAXPROCS(cores)

@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -109,7 +108,7 @@ func isDamaged(t *testing.T, fs vfs.FS) bool {
 
 func TestDamagedFilesAreFoundOrHarmless(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		intact := filled(t)
 		files := filesIn(t, intact, testDir)
 		var newestManifest string
@@ -145,7 +144,7 @@ func TestDamagedFilesAreFoundOrHarmless(t *testing.T) {
 
 func TestVerificationFindsEachFlippedByteThatAReadFinds(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		intact := filled(t)
 		name := tablesIn(t, intact, testDir)[0]
 		content := filesIn(t, intact, testDir)[name]
@@ -166,7 +165,7 @@ func TestVerificationFindsEachFlippedByteThatAReadFinds(t *testing.T) {
 }
 
 func TestCompactionThatMeetsDamageStopsTheStore(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := filled(t)
 		name := tablesIn(t, fs, testDir)[0]
 		writeFile(t, fs, name, flip(filesIn(t, fs, testDir)[name], 10))
@@ -187,7 +186,7 @@ func TestCompactionThatMeetsDamageStopsTheStore(t *testing.T) {
 func TestUnreadableTableIsDamageOnlyIfItStaysSo(t *testing.T) {
 	for _, recurs := range []bool{false, true} {
 		t.Run(fmt.Sprint("recurs=", recurs), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var isBroken atomic.Bool
 				mem := filled(t)
 				fs := inject(mem, func(op errorfs.Op) error {
@@ -221,7 +220,7 @@ func TestUnreadableTableIsDamageOnlyIfItStaysSo(t *testing.T) {
 
 func TestLackOfAccessIsNeverDamage(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		intact := filled(t)
 		writeFile(t, intact, suspectFile, "")
 		var calls atomic.Int64
@@ -253,7 +252,7 @@ func TestLackOfAccessIsNeverDamage(t *testing.T) {
 }
 
 func TestStoreWaitsForFileDescriptors(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var isShort, opensTables atomic.Bool
 		s := open(t, inject(filled(t), func(op errorfs.Op) error {
 			opens := op.Kind == errorfs.OpOpen || op.Kind == errorfs.OpOpenDir || op.Kind == errorfs.OpCreate
@@ -281,7 +280,7 @@ func TestStoreWaitsForFileDescriptors(t *testing.T) {
 }
 
 func TestDamageIsFoundWithoutARead(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs, failed := filled(t), make(chan error, 1)
 		options := kv.Options{Dir: testDir, Logger: quiet, Failed: func(err error) { failed <- err }}
 		s, err := engineOn(fs).OpenStore(t.Context(), options)
@@ -304,7 +303,7 @@ func TestDamageIsFoundWithoutARead(t *testing.T) {
 
 func TestDamagedCopyGivesItsSoundEntriesAndNoStaleOnes(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		// The second table overwrites or deletes two thirds of the first.
 		const records = 1500
 		intact, r := vfs.NewCrashableMem(), seeded(1)
@@ -351,7 +350,7 @@ func TestDamagedCopyGivesItsSoundEntriesAndNoStaleOnes(t *testing.T) {
 }
 
 func TestCopyWithoutATableGivesTheEntriesOutsideItsSpan(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs, gaps := vfs.NewMem(), 0
 		s := open(t, fs)
 		set := func(value string, keys ...string) {
@@ -382,7 +381,7 @@ func TestCopyWithoutATableGivesTheEntriesOutsideItsSpan(t *testing.T) {
 
 func TestNewerFormatIsRefusedAndKept(t *testing.T) {
 	for _, name := range []string{"format.2", "marker.format-version.000099.099"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			fs := filled(t)
 			writeFile(t, fs, name, "")
 			before := filesIn(t, fs, testDir)
@@ -395,7 +394,7 @@ func TestNewerFormatIsRefusedAndKept(t *testing.T) {
 }
 
 func TestRestartsLeaveNoFilesBehind(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		var w writer
 		for range 30 {

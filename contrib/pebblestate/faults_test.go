@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -138,7 +137,7 @@ func cutPower(fs *vfs.MemFS, r *rand.Rand) *vfs.MemFS {
 
 func TestPowerCutAtEachWriteKeepsAPrefix(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		type cut struct {
 			fs     *vfs.MemFS
 			synced int
@@ -177,7 +176,7 @@ func TestFailureOfEachWriteStopsTheStoreLikeAPowerCut(t *testing.T) {
 	slow.Test(t)
 	for n, wasInjected := 1, true; wasInjected && !t.Failed(); n++ {
 		t.Run(fmt.Sprint("write=", n), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { wasInjected = failWrite(t, n) })
+			synctest.Test(t, func(t *testing.T) { wasInjected = failWrite(t, n) })
 		})
 		// The limit ends the loop when -run skips the subtest that would.
 		wasInjected = wasInjected && n < 1000
@@ -276,7 +275,7 @@ func TestDiskFillsUpAtEachWrite(t *testing.T) {
 	for n, wasFull := 1, true; wasFull && !t.Failed(); n++ {
 		for _, getsRoom := range []bool{true, false} {
 			t.Run(fmt.Sprint("write=", n, ",room=", getsRoom), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) { wasFull = fillDisk(t, n, getsRoom) })
+				synctest.Test(t, func(t *testing.T) { wasFull = fillDisk(t, n, getsRoom) })
 			})
 		}
 		wasFull = wasFull && n < 1000
@@ -371,7 +370,7 @@ func tablesIn(t *testing.T, fs vfs.FS, dir string) []string {
 }
 
 func TestCompactionWithoutRoomGivesItsOutputBackAndPauses(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := &crampedFS{FS: vfs.NewMem()}
 		fs.isCramped.Store(true)
 		s := open(t, fs)
@@ -404,7 +403,7 @@ func TestCompactionWithoutRoomGivesItsOutputBackAndPauses(t *testing.T) {
 }
 
 func TestCommitsWaitForAFullDiskAndCloseDoesNot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var isFull atomic.Bool
 		fs := inject(vfs.NewMem(), func(op errorfs.Op) error {
 			if needsRoom(op) && isFull.Load() {

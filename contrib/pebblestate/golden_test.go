@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -52,7 +51,7 @@ func goldenVisits() (visits []visit, want ledger) {
 }
 
 func TestGoldenStoreOpens(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app, dir := newShop(), t.TempDir()
 		visits, want := goldenVisits()
 		if *writeGolden != "" {

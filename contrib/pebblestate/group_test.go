@@ -7,12 +7,12 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -125,7 +125,7 @@ func TestMembersInMemoryAndOnPebbleAgree(t *testing.T) {
 	slow.Test(t)
 	for seed := range 2 {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { runMixedGroup(t, seeded(seed)) })
+			synctest.Test(t, func(t *testing.T) { runMixedGroup(t, seeded(seed)) })
 		})
 	}
 }

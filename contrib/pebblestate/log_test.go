@@ -5,6 +5,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -12,11 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestOnlyTroubleIsLoggedAndOnlyOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var lines strings.Builder
 		fullAt := time.Now().Add(time.Minute)
 		fs := inject(vfs.NewMem(), func(op errorfs.Op) error {

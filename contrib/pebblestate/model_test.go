@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // randomKey returns one of a few keys, among them the empty key and keys that are prefixes of others.
@@ -58,7 +58,7 @@ func requireSameReads(t *testing.T, r *rand.Rand, want, got kv.Reader) {
 func TestStoreAgreesWithTheModel(t *testing.T) {
 	for seed := range 4 {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { compareWithModel(t, seeded(seed)) })
+			synctest.Test(t, func(t *testing.T) { compareWithModel(t, seeded(seed)) })
 		})
 	}
 }

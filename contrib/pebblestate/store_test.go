@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -99,7 +98,7 @@ func TestTempFileIsDeletedByCloseAndByTheNextOpen(t *testing.T) {
 }
 
 func TestDeleteRangeGivesTheRoomBack(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		s := open(t, fs)
 		r := seeded(1)
@@ -175,7 +174,7 @@ func TestCopyLeavesItsSourceAlone(t *testing.T) {
 }
 
 func TestCopyOfADamagedStoreLeavesItInPlace(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := filled(t)
 		writeFile(t, fs, tablesIn(t, fs, testDir)[0], "short")
 		before := filesIn(t, fs, testDir)

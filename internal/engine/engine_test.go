@@ -11,7 +11,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/engine/shard"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -87,7 +86,7 @@ func started(t *testing.T, shards int, failed func(error)) *Engine {
 }
 
 func TestShardsShareSyncsAndFreeSpace(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := started(t, 4, func(err error) { t.Error(err) })
 		time.Sleep(2 * probePause)
 		var members []*puppet
@@ -112,7 +111,7 @@ func TestShardsShareSyncsAndFreeSpace(t *testing.T) {
 }
 
 func TestPanicInLogReadFailsOnlyOneMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := started(t, 1, func(err error) { t.Error(err) })
 		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1}, nil) }
 		require.ErrorContains(t, play(e, "bad", fetch).fault, "panic in the log reader: defect")
@@ -121,7 +120,7 @@ func TestPanicInLogReadFailsOnlyOneMember(t *testing.T) {
 }
 
 func TestReadIsChargedWhileItRunsAndShortenedToTheBudget(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const wanted = 512 << 10
 		e, budget := started(t, 1, func(err error) { t.Error(err) }), NewBudget(1<<20)
 		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1, MaxBytes: wanted}, budget) }
@@ -141,7 +140,7 @@ func TestReadIsChargedWhileItRunsAndShortenedToTheBudget(t *testing.T) {
 }
 
 func TestTurnsContinueAfterGoexit(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var fault error
 		e, served := started(t, 1, func(err error) { fault = err }), false
 		play(e, "a", func(*Slot) { runtime.Goexit() })

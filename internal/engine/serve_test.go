@@ -11,7 +11,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/engine/shard"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // tally is a member that counts its inputs, and wants one turn at a time that they set.
@@ -35,7 +34,7 @@ func (m *tally) Turn(*core.Output) (time.Duration, error) {
 func (m *tally) input() { m.inputs.Add(1); m.slot.Wake() }
 
 func TestServeRunsTheTurnInTheCallingGoroutine(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &tally{alarm: time.Second}
 		m.slot = started(t, 1, func(err error) { t.Error(err) }).Add("g", m)
 		synctest.Wait()

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestTimeoutEndsAsAnOrdinaryContextDoes(t *testing.T) {
@@ -21,7 +19,7 @@ func TestTimeoutEndsAsAnOrdinaryContextDoes(t *testing.T) {
 		"release": {func(ctx *Context, _ context.CancelFunc) { ctx.Release() }, context.Canceled},
 	} {
 		for _, started := range []bool{false, true} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				parent, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
 				ctx := New(parent, time.Second)

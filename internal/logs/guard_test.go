@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // recorder is a handler that records each line when its call begins, and then calls a hook.
@@ -77,7 +75,7 @@ func timed(f func()) time.Duration {
 }
 
 func TestPromptHandlerEndsBeforeTheCallReturns(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var ended sync.Map
 		l, _, _ := guardedRecorder(func(_ context.Context, r slog.Record) {
 			time.Sleep(time.Millisecond)
@@ -97,7 +95,7 @@ func TestPromptHandlerEndsBeforeTheCallReturns(t *testing.T) {
 }
 
 func TestHandlerGetsTheContextAndTheSource(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		type key struct{}
 		var got []string
 		l, g, _ := guardedRecorder(func(ctx context.Context, r slog.Record) {
@@ -116,7 +114,7 @@ func TestHandlerGetsTheContextAndTheSource(t *testing.T) {
 }
 
 func TestCallerWaitsOnceForEachStall(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, _, r := guardedRecorder(taking(time.Second))
 		var want []string
 		for range 2 {
@@ -128,7 +126,7 @@ func TestCallerWaitsOnceForEachStall(t *testing.T) {
 }
 
 func TestWaitStaysBelowAShortElectionTimeout(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, g, _ := guardedRecorder(taking(time.Second))
 		g.KeepBelow(func() time.Duration { return 50 * time.Millisecond })
 		require.Equal(t, 10*time.Millisecond, timed(func() { l.Info("line") }))
@@ -137,7 +135,7 @@ func TestWaitStaysBelowAShortElectionTimeout(t *testing.T) {
 }
 
 func TestLostLinesAreCounted(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		released := make(chan struct{})
 		l, g, r := guardedRecorder(blockedUntil(released))
 		kept := logNumbers(l, 1+maxQueued+7)[:1+maxQueued]
@@ -154,7 +152,7 @@ func TestLostLinesAreCounted(t *testing.T) {
 }
 
 func TestShortStallIsNoBlockage(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, g, _ := guardedRecorder(taking(time.Second))
 		logNumbers(l, 10)
 		time.Sleep(5 * time.Second)
@@ -164,7 +162,7 @@ func TestShortStallIsNoBlockage(t *testing.T) {
 }
 
 func TestBlockedHandlerHoldsUpOnlyItsOwnGuard(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		released := make(chan struct{})
 		defer close(released)
 		blocked, g, _ := guardedRecorder(blockedUntil(released))
@@ -181,7 +179,7 @@ func TestBlockedHandlerHoldsUpOnlyItsOwnGuard(t *testing.T) {
 }
 
 func TestCloseWaitsWhileTheHandlerMakesProgress(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, g, r := guardedRecorder(taking(time.Second))
 		want := logNumbers(l, 30)
 		require.Equal(t, 30*time.Second-maxWait, timed(func() { g.Close(t.Context()) }))
@@ -193,7 +191,7 @@ func TestCloseWaitsWhileTheHandlerMakesProgress(t *testing.T) {
 
 func TestCloseGivesUpOnABlockedHandler(t *testing.T) {
 	for limit, want := range map[time.Duration]time.Duration{time.Hour: blockedAfter - maxWait, time.Second: time.Second, 0: 0} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			released := make(chan struct{})
 			l, g, r := guardedRecorder(blockedUntil(released))
 			logNumbers(l, 2*maxQueued)
@@ -209,7 +207,7 @@ func TestCloseGivesUpOnABlockedHandler(t *testing.T) {
 }
 
 func TestFlushEndsAlthoughLinesKeepComing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, g, r := guardedRecorder(taking(time.Second))
 		want := logNumbers(l, 5)
 		time.AfterFunc(time.Second, func() { logNumbers(l, 100) })
@@ -224,7 +222,7 @@ func TestFlushEndsAlthoughLinesKeepComing(t *testing.T) {
 
 func TestOnlyLastingLinesAreWrittenAfterClose(t *testing.T) {
 	for _, d := range []time.Duration{0, time.Second} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			l, g, r := guardedRecorder(taking(d))
 			g.Close(t.Context())
 			want := logNumbers(Lasting(l).With("a", 1), 3)
@@ -258,7 +256,7 @@ func TestAttributeMayRaiseTheLevel(t *testing.T) {
 
 func TestQueueOutlivesAHandlerThatEndsItsGoroutine(t *testing.T) {
 	for _, end := range []func(){runtime.Goexit, func() { panic("late") }} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			l, g, r := guardedRecorder(func(context.Context, slog.Record) {
 				time.Sleep(time.Second)
 				end()
@@ -271,7 +269,7 @@ func TestQueueOutlivesAHandlerThatEndsItsGoroutine(t *testing.T) {
 }
 
 func TestHandlerMayLog(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l *slog.Logger
 		l, _, r := guardedRecorder(func(_ context.Context, r slog.Record) {
 			if r.Message == "outer" {
@@ -301,7 +299,7 @@ func (h lockedHandler) WithGroup(name string) slog.Handler {
 }
 
 func TestAttributesAreAddedOnceTheHandlerIsFree(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		released := make(chan struct{})
 		l, g := Guarded(slog.New(lockedHandler{slog.NewTextHandler(&out, nil), released}))

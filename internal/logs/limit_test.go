@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 type writerFunc func([]byte) (int, error)
@@ -18,7 +16,7 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func TestQueueCountsRepeatedLines(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		l, g := Guarded(slog.New(slog.NewTextHandler(&out, nil)))
 		for i := range 1000 {
@@ -40,7 +38,7 @@ func TestQueueCountsRepeatedLines(t *testing.T) {
 }
 
 func TestQueueIsBoundedBehindABrokenHandler(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		thaw := make(chan struct{})
 		l, g := Guarded(slog.New(slog.NewTextHandler(writerFunc(func([]byte) (int, error) {
 			<-thaw
@@ -59,7 +57,7 @@ func TestQueueIsBoundedBehindABrokenHandler(t *testing.T) {
 }
 
 func TestLimitedLoggerNeverWaits(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, g, r := guardedRecorder(taking(time.Second))
 		require.Zero(t, timed(func() {
 			for range burst + 3 {

@@ -5,12 +5,11 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 const roundTrip = 40 * time.Millisecond
@@ -31,7 +30,7 @@ func exchange(t *testing.T, c net.Conn, bytes int) time.Duration {
 }
 
 func inVirtualTime(t *testing.T, test func(t *testing.T, n *Network)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		defer n.Close()
 		n.SetDelay(Any, Any, roundTrip/2)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -70,7 +69,7 @@ func permutations(letters string) (all []string) {
 }
 
 func TestARetryCompletesCommandsThatArriveInAnyOrder(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const commands = "abacd"
 		for done := range len(commands) + 1 {
 			for _, order := range permutations(commands) {
@@ -84,7 +83,7 @@ func TestARetryCompletesCommandsThatArriveInAnyOrder(t *testing.T) {
 }
 
 func TestARetryWithAnotherCommandRunsNothingNew(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, order := range permutations("aBcd") {
 			g := &group{byKey: map[string]string{}}
 			require.NoError(t, g.attempt(t.Context(), "abc"))
@@ -97,7 +96,7 @@ func TestARetryWithAnotherCommandRunsNothingNew(t *testing.T) {
 }
 
 func TestACommandThatGetsNoTurnNamesTheRemedy(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &group{byKey: map[string]string{}}
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()

@@ -3,12 +3,12 @@ package boltlog
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/logs"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -23,7 +23,7 @@ func (o blockedOutput) Write(p []byte) (int, error) {
 
 func TestStoreWorksWhileItsLoggerIsBlocked(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o, output := owner, make(blockedOutput)
 		defer close(output)
 		o.Logger = slog.New(slog.NewTextHandler(output, nil))

@@ -14,13 +14,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"text/tabwriter"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -233,7 +233,7 @@ func runCase(t *testing.T, s *style, b bug, c check) {
 		rafttest.Simulate(t, 1, machine, opts...)
 		return
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var g *rafttest.Group
 		if s.isDurable {
 			g = rafttest.NewDurable(t, 3, p.open, opts...)
@@ -297,7 +297,7 @@ func optionsOf(p program, c check) []rafttest.Option {
 
 // A snapshot's time can be later than that of the last command, so one member may lack data that the others still have.
 func TestDataExpiresAfterTheLastCommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return &expiring{items: map[string]item{}} })
 		for key := range 30 { // more keys than rafttest repeats
 			g.Apply(fmt.Append(nil, "add ", key))

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -44,7 +44,7 @@ func startLoggingTo(t *testing.T, link transport.Transport, h slog.Handler) (*cl
 
 func TestClusterWorksWhileItsLoggerIsBlocked(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		link := transport.NewNetwork(1).Transport("a:1")
 		defer link.Close()
 		c, err := startProcess(t, link)
@@ -63,7 +63,7 @@ func TestClusterWorksWhileItsLoggerIsBlocked(t *testing.T) {
 
 // A program may exit as soon as its process has ended, for instance after a failure of its disk.
 func TestSlowLoggerHasTheLastLinesWhenTheHostEndsTheCluster(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		link := transport.NewNetwork(1).Transport("a:1")
 		defer link.Close()
 		out := newSlowLog()
@@ -92,7 +92,7 @@ func (r refusing) Register(m transport.Member, h transport.Handler) error {
 }
 
 func TestFailedStartOfAClusterDoesNotWaitForABlockedLogger(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		link := transport.NewNetwork(1).Transport("a:1")
 		defer link.Close()
 		_, err := startProcess(t, refusing{link, new(atomic.Int32)})

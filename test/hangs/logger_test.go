@@ -71,7 +71,7 @@ func TestGroupWorksWhileAllLoggersAreBlocked(t *testing.T) {
 
 func TestBlockedLoggerDelaysNeitherACallNorTheStop(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startGroup(t, setup{})
 		leader, followers := g.roles()
 		leader.block(logging)
@@ -133,7 +133,7 @@ func alone(t *testing.T, h slog.Handler) node.Options {
 }
 
 func TestStopWaitsForASlowLogger(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		out := newSlowLog()
 		n, err := node.Start(alone(t, out))
 		require.NoError(t, err)
@@ -143,7 +143,7 @@ func TestStopWaitsForASlowLogger(t *testing.T) {
 }
 
 func TestStopKeepsItsDeadlineBesideASlowLogger(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		out := newSlowLog()
 		n, err := node.Start(alone(t, out))
 		require.NoError(t, err)
@@ -156,7 +156,7 @@ func TestStopKeepsItsDeadlineBesideASlowLogger(t *testing.T) {
 }
 
 func TestFailedStartWaitsForASlowLogger(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		out := newSlowLog()
 		o := alone(t, out)
 		o.Peers, o.Bootstrap = nil, node.BootstrapNever
@@ -174,7 +174,7 @@ func (panicking) Apply(raft.Entry) any { panic("a bug") }
 
 // A program may exit as soon as its member has failed, and only the log has the stack of the panic.
 func TestSlowLoggerHasTheFailureWhenTheMemberIsDone(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		out := newSlowLog()
 		o := alone(t, out)
 		o.StateMachine = panicking{&machine{newGate()}}
@@ -191,7 +191,7 @@ func TestSlowLoggerHasTheFailureWhenTheMemberIsDone(t *testing.T) {
 }
 
 func TestFailedMemberIsDoneAlthoughItsLoggerIsBlocked(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o := alone(t, blockedHandler(t))
 		o.StateMachine = panicking{&machine{newGate()}}
 		n, err := node.Start(o)
@@ -208,7 +208,7 @@ func TestFailedMemberIsDoneAlthoughItsLoggerIsBlocked(t *testing.T) {
 }
 
 func TestHostWaitsForASlowLoggerButNotForABlockedOne(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		slowOutput := newSlowLog()
 		for _, h := range []slog.Handler{slowOutput, blockedHandler(t)} {
 			o := alone(t, h)
@@ -223,7 +223,7 @@ func TestHostWaitsForASlowLoggerButNotForABlockedOne(t *testing.T) {
 }
 
 func TestHandlerMayCallItsMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		out := callingLog{member: make(chan *node.Node, 1), result: make(chan error, 1)}
 		n, err := node.Start(alone(t, slog.NewTextHandler(out, nil)))
 		require.NoError(t, err)
@@ -258,7 +258,7 @@ func blockedHandler(t *testing.T) handler {
 }
 
 func TestStoresWorkWhileTheirLoggerIsBlocked(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		// Each store warns of a foreign file in its directory.
 		logDir, snapshotDir := t.TempDir(), t.TempDir()
 		for _, dir := range []string{logDir, snapshotDir} {
@@ -286,7 +286,7 @@ func TestStoresWorkWhileTheirLoggerIsBlocked(t *testing.T) {
 
 func TestAutopilotWorksWhileItsLoggerIsBlocked(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network, seeds := transport.NewNetwork(1), []string{"n0:1", "n1:1", "n2:1"}
 		launch := func(i int) *autopilot.Pilot {
 			return launchPilot(t, network, i, slog.New(blockedHandler(t)),

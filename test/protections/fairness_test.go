@@ -9,13 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -49,7 +49,7 @@ func TestAllowOverloadRefusesNoCall(t *testing.T) {
 func TestAllowOverloadReachesTheGroupsOfACluster(t *testing.T) {
 	slow.Test(t)
 	for _, allow := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			link := transport.NewNetwork(1).Transport("n1:1")
 			defer link.Close()
 			app := typed.New[typedState]()

@@ -9,8 +9,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
+	"testing/synctest"
 )
 
 var (
@@ -39,7 +38,7 @@ func eachSeed(t *testing.T, selected []uint64, test func(t *testing.T, seed uint
 	}
 	for _, seed := range selected {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble.Parallel(t)
+			t.Parallel()
 			var r report
 			replay := fmt.Sprintf("replay: %s -from %d -seeds 1", command, seed)
 			defer func() {
@@ -69,7 +68,7 @@ func eachSeed(t *testing.T, selected []uint64, test func(t *testing.T, seed uint
 
 // inBubble returns what play returns in a bubble of its own.
 func inBubble[T any](t *testing.T, play func(*testing.T) T) (value T) {
-	bubble.Test(t, func(t *testing.T) { value = play(t) })
+	synctest.Test(t, func(t *testing.T) { value = play(t) })
 	return value
 }
 

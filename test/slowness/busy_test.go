@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -26,7 +27,7 @@ func repeat(t *testing.T, pause time.Duration, f func(context.Context)) {
 // The followers answer their callers from their own state machines, which are therefore as busy as the slow leader's.
 func TestOverloadHidesNoSlowLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sick, others := start(t)
 		defer sick.recover()
 		for _, m := range []*machine{sick, others[0], others[1]} {

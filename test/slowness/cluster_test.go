@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -83,7 +84,7 @@ func TestClusterKeepsLeadersOffASlowProcess(t *testing.T) {
 		sick.awaitLeader(t, 7*time.Minute) // a calm cluster is balanced every five minutes
 	}
 	if !*longSleep {
-		bubble.Test(t, func(t *testing.T) { keepsOff(t, slowLinks, 100*time.Second) })
+		synctest.Test(t, func(t *testing.T) { keepsOff(t, slowLinks, 100*time.Second) })
 		return
 	}
 	bubble.Run(t, "links", func(t *testing.T) { keepsOff(t, slowLinks, 16*time.Minute) })

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -96,7 +97,7 @@ func inRegions(_ *testing.T, m *machine, _ *node.Options) {
 
 func TestFasterDatabaseFarAwayDoesNotTakeOver(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leader, others := start(t, isDatabase, inRegions)
 		others[1].perCommit.set(300 * time.Microsecond)
 		term := leader.node.Status().Term
@@ -107,7 +108,7 @@ func TestFasterDatabaseFarAwayDoesNotTakeOver(t *testing.T) {
 
 func TestSlowLinksAmongRegionsAreLeft(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sick, others := start(t, inRegions)
 		load(t, 3*time.Second, others)
 		sick.setLinks(far)
@@ -144,7 +145,7 @@ func TestBackloggedLeaderAmongRegionsHandsOver(t *testing.T) {
 // Every commit needs one of the two slow disks, whoever leads.
 func TestTwoSlowDisksMoveNothing(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leader, others := start(t)
 		defer leader.recover()
 		defer others[1].recover()
@@ -158,7 +159,7 @@ func TestTwoSlowDisksMoveNothing(t *testing.T) {
 // The job's queries follow each other without a pause, and most of them begin while a command is being applied.
 func TestLeadersJobIsNotCanceled(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leader, others := start(t)
 		for _, m := range []*machine{leader, others[0], others[1]} {
 			m.perRun.set(5 * ms)

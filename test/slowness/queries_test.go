@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -42,7 +43,7 @@ func TestReportsOnAPlainMachineMoveNothing(t *testing.T) {
 
 func TestQueriesThatWaitForApplyExcuseNothing(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sick, others := start(t)
 		defer sick.query(t, ms, 10*ms)()
 		defer sick.query(t, ms, 10*ms, node.Mode(node.Stale))()

@@ -3,6 +3,7 @@ package slowness
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -134,7 +135,7 @@ func TestOrdinaryWorkMovesNothing(t *testing.T) {
 
 func TestSleepingGroupStaysAsleep(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sick, others := start(t, onHost)
 		slowLinks(sick)
 		for range 20 {

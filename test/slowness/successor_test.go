@@ -2,11 +2,11 @@ package slowness
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -21,7 +21,7 @@ func thirdIsWitness(_ *testing.T, m *machine, o *node.Options) {
 
 func TestWitnessIsNoFasterVoter(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leader, others := start(t, thirdIsWitness)
 		slowRuns(leader)
 		slowRuns(others[0])
@@ -37,7 +37,7 @@ func TestWitnessIsNoFasterVoter(t *testing.T) {
 
 func TestOnlyQuickVoterTakesOver(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leader, others := start(t)
 		term := leader.node.Status().Term
 		slowRuns(leader)

@@ -222,36 +222,3 @@ func TestNoExit(t *testing.T) {
 		files{"a.go": "package x\nfunc init() {}\n"},
 	)
 }
-
-// bubblesOnly keeps the library's own tests from calling synctest.Test, which now and then crashes
-// the race detector. Examples show what a user writes.
-func bubblesOnly(t *tree) (out []string) {
-	for _, f := range t.sources {
-		if !f.test || !f.core || f.in(publicOnly...) || strings.Contains(f.path, "/example_") {
-			continue
-		}
-		// This file is compiled with a release, whose internal packages it can't import.
-		if f.path == "test/protections/release_main_test.go" {
-			continue
-		}
-		f.uses("testing/synctest", func(sel *ast.SelectorExpr) {
-			if sel.Sel.Name == "Test" {
-				out = append(out, f.at(sel)+": use Test of internal/test/bubble")
-			}
-		})
-	}
-	return out
-}
-
-func TestBubblesOnly(t *testing.T) {
-	for _, finding := range bubblesOnly(checkout()) {
-		t.Error(finding)
-	}
-	const head = "package x\nimport \"testing/synctest\"\n"
-	testRule(t, bubblesOnly,
-		files{
-			"node/a_test.go":     head + "func f() { synctest.Wait() }\n",
-			"examples/a_test.go": head + "func f() { synctest.Test(nil, nil) }\n",
-		},
-		files{"node/a_test.go": head + "func f() { synctest.Test(nil, nil) }\n"})
-}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -84,7 +85,7 @@ func TestGoAwayDelaysNoMessage(t *testing.T) {
 // The client answers a ping every ten seconds, and sends nothing else.
 func TestHealthWatchLastsForDays(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		port := newMemoryPort()
 		b := open(t, "b:1", WithListener(port))
 		cc, err := grpc.NewClient("passthrough:///b:1", grpc.WithContextDialer(port.dial),

@@ -15,7 +15,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -23,7 +22,7 @@ import (
 // TestGoldenIntroductions compares today's introductions with those on a stream between two transports of release 14.
 // Each golden file has all that one end has sent: its handshake, and then its frames.
 func TestGoldenIntroductions(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		opener, receiver := introduceMembers(t)
 		require.Equal(t, introductionsIn(t, golden(t, "introductions-opener")), introductionsIn(t, opener))
 		require.Equal(t, introductionsIn(t, golden(t, "introductions-receiver")), introductionsIn(t, receiver))

@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -77,7 +76,7 @@ func TestGoldenStream(t *testing.T) {
 }
 
 func TestGoldenRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, socket := newCaller(10), new(recorder)
 		c.wg.Go(func() { _ = c.send(socket) })
 		defer c.Close()

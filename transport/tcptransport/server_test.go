@@ -16,7 +16,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -56,7 +55,7 @@ type server struct {
 }
 
 func withServer(t *testing.T, test func(t *testing.T, s server)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := pipes{make(chan net.Conn), make(chan struct{})}
 		tr, err := Listen("", WithListener(l), WithLogger(nil), WithMaxMessageBytes(1<<20))
 		require.NoError(t, err)

@@ -2,16 +2,16 @@ package repair
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/operate/balance"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestAMoveWaitsLongerForEachStalledTarget(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newStalls(time.Minute)
 		for position := range int64(3) {
 			require.False(t, s.IsOverdue("g", "a", position), "a slow target makes progress")

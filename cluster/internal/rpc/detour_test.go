@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -37,7 +37,7 @@ func (letters) Life() uint64          { return 1 }
 
 // inFour runs a test with the processes a to d. Their service "who" replies with the sender that it sees.
 func inFour(t *testing.T, test func(t *testing.T, net *transport.Network, all map[string]*process)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net, all, roster := transport.NewNetwork(1), map[string]*process{}, letters("abcd")
 		for _, peer := range roster.Peers() {
 			p := startWith(t, net.Transport(peer.Addr), peer.ID, patience, roster)

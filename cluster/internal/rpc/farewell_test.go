@@ -5,19 +5,19 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/transport"
 )
 
 func TestCloseLeavesNoOutcomeUnknown(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				net := transport.NewNetwork(seed)
 				setLinks(net, transport.Link{DelayMin: oneWay / 10, DelayMax: oneWay})
 				a, b := start(t, net.Transport("a:1"), "A", patience), start(t, net.Transport("b:1"), "B", patience)

@@ -3,10 +3,10 @@ package rpc
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -17,7 +17,7 @@ type otherCluster struct{ letters }
 func (otherCluster) Life() uint64 { return 2 }
 
 func TestProcessOfAnotherClusterServesNoRequest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net := transport.NewNetwork(1)
 		a := startWith(t, net.Transport("a:1"), "a", patience, letters("ab"))
 		b := startWith(t, net.Transport("b:1"), "b", patience, otherCluster{"ab"})

@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -82,8 +81,8 @@ func (p *process) beginCall(ctx context.Context, to *process, service string) <-
 
 // inPair runs a test in virtual time, with two processes that have talked to each other.
 func inPair(t *testing.T, test func(t *testing.T, net *transport.Network, a, b *process)) {
-	bubble.Parallel(t)
-	bubble.Test(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		net := transport.NewNetwork(1)
 		setLinks(net, transport.Link{DelayMin: oneWay, DelayMax: oneWay})
 		a := start(t, net.Transport("a:1"), "A", patience)

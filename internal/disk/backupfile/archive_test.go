@@ -10,10 +10,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -104,7 +104,7 @@ func TestOneFailedBackupFailsTheArchive(t *testing.T) {
 			return sound(ctx, "other", w)
 		},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			err := WriteArchive(t.Context(), io.Discard, "shop", numbered(20),
 				func(ctx context.Context, g raft.GroupID, w io.Writer) error {
 					if g == "g03" {

@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/member"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -60,7 +60,7 @@ func TestReadAsksTheLeaderUnlessItMayBeStale(t *testing.T) {
 }
 
 func TestStaleReadWaitsForTheRecalledEntries(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newProposer(&fakeReplica{}).reader
 		r.opts.Recalled = 5
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -77,7 +77,7 @@ func TestStaleReadWaitsForTheRecalledEntries(t *testing.T) {
 }
 
 func TestOnlyASlowCallIsLogged(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		p := newProposer(&fakeReplica{refusals: []error{raft.ErrNoLeader}})
 		p.env.Logger = slog.New(slog.NewTextHandler(&log, nil))

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -65,7 +64,7 @@ func TestPanicFailsTheMember(t *testing.T) {
 }
 
 func TestStopWaitsForGoroutinesAndAdmitsNoMore(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, _ := newEnv()
 		e.Go(func() { time.Sleep(time.Minute) })
 

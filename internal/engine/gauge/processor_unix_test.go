@@ -4,11 +4,10 @@ package gauge
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestProcessorUseGrows(t *testing.T) {
@@ -18,5 +17,5 @@ func TestProcessorUseGrows(t *testing.T) {
 }
 
 func TestProcessorUseIsUnknownInVirtualTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) { require.Zero(t, Processor()) })
+	synctest.Test(t, func(t *testing.T) { require.Zero(t, Processor()) })
 }

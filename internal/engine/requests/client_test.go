@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -72,7 +73,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 }
 
 func TestRequestFollowsTheLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newClient(core.Status{})
 		c.env.Leader.Set(n2)
 		time.AfterFunc(time.Second, func() { c.env.Leader.Set(n3) })
@@ -122,7 +123,7 @@ func decide(r member.AdminRequest) member.AdminReply {
 // The member knows neither the last change nor the new leader yet. It learns of that leader before the former one answers.
 func TestRequestWaitsForTheAnswerOfAFormerLeader(t *testing.T) {
 	for _, request := range []member.AdminRequest{removal, {Op: member.OpTransfer}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := newClient(core.Status{Configuration: configurationAt(7)})
 			c.env.Leader.Set(n2)
 			c.opts.Transport = leaders{answer: func(_ context.Context, to raft.PeerID, r member.AdminRequest) member.AdminReply {
@@ -145,7 +146,7 @@ func TestRequestWaitsForTheAnswerOfAFormerLeader(t *testing.T) {
 
 // The leader removes itself, and is stopped at once.
 func TestChangeBeginsFromTheResultOfTheLastOne(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newClient(core.Status{Configuration: configurationAt(7)})
 		c.env.Leader.Set(n2)
 		c.opts.Transport = leaders{answer: func(context.Context, raft.PeerID, member.AdminRequest) member.AdminReply {
@@ -197,7 +198,7 @@ func TestRequestLeavesASilentFormerLeader(t *testing.T) {
 
 func TestOutcomeIsUnknownOnlyIfTheRequestWasSent(t *testing.T) {
 	for leader, want := range map[raft.Peer]raft.Outcome{{}: raft.NotAppended, n2: raft.Unknown} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := newClient(core.Status{})
 			c.env.Leader.Set(leader)
 
@@ -210,13 +211,13 @@ func TestOutcomeIsUnknownOnlyIfTheRequestWasSent(t *testing.T) {
 }
 
 func TestHandOverIsWithdrawnWhenItsTimeIsUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		require.ErrorIs(t, newClient(core.Status{}).HandOver(within(t, time.Second)), context.DeadlineExceeded)
 	})
 }
 
 func TestSilentMemberHidesNoOtherReply(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		replies := newClient(core.Status{}).AskEach(within(t, time.Second), []raft.Peer{n2, n3}, &member.AdminRequest{Op: member.OpFindCaller})
 
 		require.Len(t, replies, 1)

@@ -3,11 +3,11 @@ package snapshotter
 import (
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -15,7 +15,7 @@ import (
 )
 
 func TestInstallsThatDoNotFitLetQueuedOnesPass(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h, from := newHost(t, 0), newHost(t, 0)
 		large := from.start(stateOf(64<<10), snapshot.Policy{})
 		large.timeSave(t)
@@ -41,7 +41,7 @@ func TestInstallsThatDoNotFitLetQueuedOnesPass(t *testing.T) {
 // All groups of a Host with a full disk may need a snapshot, and each attempt receives chunks of 1 MiB.
 func TestInstallsThatDoNotFitKeepNoChunks(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const groups = 40
 		h, from := newHost(t, 0), newHost(t, 0)
 		large := from.start(stateOf(4<<20), snapshot.Policy{})

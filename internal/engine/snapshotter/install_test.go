@@ -33,7 +33,7 @@ func (f *brokenStore) Install(raft.SnapshotMeta) (snapshot.Installation, error) 
 // On a full disk the store deletes what was installed so far. It would be transferred again and
 // again without a longer pause.
 func TestInstallPausesLongerOnAFullDisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		begun, start := map[error]int{}, time.Now()
 		for _, err := range []error{raft.ErrCorrupt, raft.ErrDiskFull} {
 			store := &brokenStore{err: fmt.Errorf("test: %w", err)}

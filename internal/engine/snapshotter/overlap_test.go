@@ -52,7 +52,7 @@ func (slowHash) Write(p []byte) (int, error) {
 }
 
 func TestBackgroundHashHasABoundedQueue(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		idle := true
 		h := newBackgroundHash(slowHash{sha256.New()}, func() bool { return idle }, new(sync.WaitGroup))
 		piece, begun := make([]byte, hashPieceBytes), time.Now()
@@ -237,7 +237,7 @@ func (h countingHash) Write(p []byte) (int, error) {
 // If the members share processors, a second busy goroutine delays the leader's commits, and the leader lowers the rate.
 func TestInstallHashesInTheBackgroundOnlyIfTheSenderIsAhead(t *testing.T) {
 	for sendersLimit, inBackground := range map[int64]bool{-1: true, minTransferRate: false} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var pieces atomic.Int64
 			r := newHost(t, 0).start(stateOf(0), snapshot.Policy{})
 			r.source = newHost(t, sendersLimit).start(stateOf(6<<20), snapshot.Policy{})
@@ -253,7 +253,7 @@ func TestInstallHashesInTheBackgroundOnlyIfTheSenderIsAhead(t *testing.T) {
 }
 
 func TestLogIsIdleUntilAnyGroupWrites(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := NewShared(-1)
 		require.True(t, s.logIsIdle())
 		s.LogSynced(time.Millisecond)
@@ -265,7 +265,7 @@ func TestLogIsIdleUntilAnyGroupWrites(t *testing.T) {
 
 // A store without a host hashes by itself, as earlier releases do.
 func TestOverlappedSnapshotPassesThePlainChecks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		state := make([]byte, 2<<20+5)
 		rand.NewChaCha8([32]byte{}).Read(state)
 		h := newHost(t, 0)

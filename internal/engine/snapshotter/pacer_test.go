@@ -3,12 +3,12 @@ package snapshotter
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
@@ -60,7 +60,7 @@ func TestSavePausesOnlyWhileItKeepsUpWithTheLog(t *testing.T) {
 		"the next is due by entries": {
 			policy: snapshot.Policy{Entries: 5}, during: func(r *replica) { r.Applied(9, 1000) }},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			h := newHost(t, 0)
 			var r *replica
 			var begun time.Time

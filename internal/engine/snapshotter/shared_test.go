@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -20,7 +19,7 @@ var dueAtOnce = snapshot.Policy{Entries: 1}
 func lacksSnapshot(r *replica) bool { return !r.hasSnapshot() }
 
 func TestConcurrentSnapshotsAreLimitedAndCallersGoFirst(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const each = machinePatience / 2
 		h, saving := newHost(t, 0), &gauge{}
 		var all []*replica
@@ -41,7 +40,7 @@ func TestConcurrentSnapshotsAreLimitedAndCallersGoFirst(t *testing.T) {
 }
 
 func TestSaveThatMakesProgressKeepsItsSlot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h, saving := newHost(t, 0), &gauge{}
 		for range maxSaves {
 			h.start(func(ctx context.Context, w fsm.SnapshotWriter) error {
@@ -58,7 +57,7 @@ func TestSaveThatMakesProgressKeepsItsSlot(t *testing.T) {
 }
 
 func TestStuckSaversHoldUpNoOtherGroup(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t, 0)
 		var stuck []*replica
 		for range 2 * maxSaves {
@@ -78,7 +77,7 @@ func TestStuckSaversHoldUpNoOtherGroup(t *testing.T) {
 }
 
 func TestSilentSourcesHoldUpNoOtherInstall(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h, other := newHost(t, 0), newHost(t, 0)
 		meta := h.startInstall(other, 10).source.o.Store.All()[0]
 		pass(time.Second)
@@ -97,7 +96,7 @@ func TestSilentSourcesHoldUpNoOtherInstall(t *testing.T) {
 
 func TestGroupsShareTheBandwidth(t *testing.T) {
 	for _, limit := range []struct{ send, receive int64 }{{1 << 20, -1}, {-1, 1 << 20}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			from, to := newHost(t, limit.send), newHost(t, limit.receive)
 			var all []*replica
 			for range 8 {
@@ -112,7 +111,7 @@ func TestGroupsShareTheBandwidth(t *testing.T) {
 }
 
 func TestGroupsThatStartTogetherSaveAndVerifyApart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t, 0)
 		var all []*replica
 		for range 60 {

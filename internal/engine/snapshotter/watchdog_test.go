@@ -8,12 +8,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestWaitForASlotIsNoStall(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dog, slots := NewWatchdog(t.Context(), slog.New(slog.DiscardHandler)), &budget{free: 1}
 		other, own := claim{budget: slots}, claim{budget: slots, watch: dog.Watch("saving", nil)}
 		require.NoError(t, other.hold(t.Context(), untilReleased))
@@ -36,7 +34,7 @@ func TestWaitForASlotIsNoStall(t *testing.T) {
 }
 
 func TestWaitForARateLimitIsNoStall(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dog := NewWatchdog(t.Context(), slog.New(slog.DiscardHandler))
 		watch := dog.Watch("installing", nil)
 		defer watch.End()

@@ -7,14 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
 func TestWitnessInstallsAfterItsOwnSnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		files, err := snapshot.Open(vfs.NewMem(rand.New(rand.NewPCG(1, 1))), "s", snapshot.Options{Group: "g", Peer: "p"})
 		require.NoError(t, err)
 		store := WitnessStore(files)

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -9,7 +10,6 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/retention"
 	"github.com/jraft-go/jraft/internal/engine/view"
 	"github.com/jraft-go/jraft/internal/member"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func newRetainer(s *Stores) (*Retainer, *fakeLoop) {
@@ -36,7 +36,7 @@ func TestArchiveExistsOnlyIfSomethingNeedsIt(t *testing.T) {
 }
 
 func TestLogIsShedOnceItsEntriesHaveExpired(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const age = time.Hour
 		s := newStores(t, Options{ArchiveAge: age})
 		openWithCommands(t, s, 3)

@@ -5,13 +5,13 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/engine/env"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -54,7 +54,7 @@ func TestChecksRefuseOnlyWhatAMemberCantServe(t *testing.T) {
 }
 
 func TestWaitEndsWithALeaderOrAStop(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLatest(Options{})
 		time.AfterFunc(time.Second, func() { l.env.Leader.Set(raft.Peer{ID: "n2"}) })
 		leader, err := l.WaitLeader(t.Context())
@@ -69,7 +69,7 @@ func TestWaitEndsWithALeaderOrAStop(t *testing.T) {
 }
 
 func TestOnlyALongWaitNamesTheSilentVoters(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLatest(Options{})
 		l.Load().Leaderless.Heard["n2"] = 0
 		wait := func(d time.Duration) error {
@@ -85,7 +85,7 @@ func TestOnlyALongWaitNamesTheSilentVoters(t *testing.T) {
 }
 
 func TestShortGapBetweenLeadersIsNoLossOfTheLeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLatest(Options{})
 		time.AfterFunc(time.Second, func() { l.env.Leader.Set(raft.Peer{ID: "n2"}) })
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -34,7 +33,7 @@ func enqueueOne(r *Runner, i raft.Index) *outcome {
 
 // The test also fails if a goroutine is left in the end, although nothing was stopped.
 func TestStuckStateMachinesDoNotBlockOthers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, gate := NewWorkers(), make(chan struct{})
 		var quick, stuck []*outcome
 		for range 100 {
@@ -59,7 +58,7 @@ func TestStuckStateMachinesDoNotBlockOthers(t *testing.T) {
 }
 
 func TestOneWorkerServesCommandsThatComeOneByOne(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := NewWorkers()
 		defer w.Close()
 		seen := map[chan struct{}]bool{}
@@ -78,7 +77,7 @@ func TestOneWorkerServesCommandsThatComeOneByOne(t *testing.T) {
 }
 
 func TestShrinkingBetweenCommandsLosesNone(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := NewWorkers()
 		defer w.Close()
 		var outcomes [8][500]*outcome
@@ -105,7 +104,7 @@ func TestShrinkingBetweenCommandsLosesNone(t *testing.T) {
 }
 
 func TestShrinkFreesEntriesButNotResultsThatAreWanted(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, reports := NewWorkers(), 0
 		defer w.Close()
 		r := w.Start(New(&recorder{}, 0), func() { reports++ }, nil)

@@ -8,11 +8,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -54,7 +54,7 @@ func TestALookupMayOutlastTheTimeout(t *testing.T) {
 }
 
 func TestADeadAddressDelaysTheNextOnlyBriefly(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		up, _ := net.Pipe()
 		dial := func(ctx context.Context, addr string) (net.Conn, error) {
 			switch addr {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -14,7 +15,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // failing is a listener that returns some errors first, and is sound afterwards.
@@ -50,7 +50,7 @@ func afterErrors(t *testing.T, via carrier, errs ...error) (hears bool, err erro
 
 func TestAcceptIsRetriedAfterTemporaryErrors(t *testing.T) {
 	onBoth(t, func(t *testing.T, via carrier) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			hears, err := afterErrors(t, via, syscall.EMFILE, syscall.ENOBUFS, syscall.ENOMEM,
 				syscall.EPROTO, syscall.ENETDOWN, syscall.EHOSTUNREACH, syscall.EPERM, os.ErrDeadlineExceeded)
 			require.NoError(t, err)
@@ -62,7 +62,7 @@ func TestAcceptIsRetriedAfterTemporaryErrors(t *testing.T) {
 func TestPermanentAcceptErrorIsReported(t *testing.T) {
 	onBoth(t, func(t *testing.T, via carrier) {
 		for _, cause := range []error{net.ErrClosed, syscall.EINVAL, syscall.EBADF, errors.New("mux")} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				hears, err := afterErrors(t, via, syscall.ENOBUFS, cause)
 				require.ErrorIs(t, err, cause)
 				require.False(t, hears)

@@ -4,15 +4,14 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestFailedAddressesAreDialedLast(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x, y, z := loopback(1)[0], loopback(2)[0], loopback(3)[0]
 		all := []net.IPAddr{x, y, z}
 		var a avoided

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // mux behaves as some multiplexers do: it ignores Close, and leaves deadlines on connections, which
@@ -44,7 +44,7 @@ func leaveDeadline(c net.Conn, err error) (net.Conn, error) {
 
 func TestListenerOfAMultiplexer(t *testing.T) {
 	onBoth(t, func(t *testing.T, via carrier) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := &mux{Listener: bufconn.Listen(64 << 10)}
 			b := via.open(t, "shared:4002", mesh.WithListener(m), mesh.WithLogger(nil))
 			a := via.open(t, "", mesh.WithListener(bufconn.Listen(1)), mesh.WithDialer(m.dial),

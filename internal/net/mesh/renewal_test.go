@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,7 +13,6 @@ import (
 	"github.com/jraft-go/jraft/internal/net/certs/certstest"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -74,7 +74,7 @@ func TestBadRenewalLeavesTheGoodCertificate(t *testing.T) {
 
 // The clock of the authority may be ahead.
 func TestRenewalIsUsedOnceItIsValid(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		root, own, o := certstest.Authority(t, nil, year), newFiles(t), mesh.Defaults("test")
 		own.save(t, root, certstest.Member(t, root, "A"))
 		own.option()(o)

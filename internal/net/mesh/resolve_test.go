@@ -4,11 +4,10 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // NameServer answers a look-up when the test sends it an answer.
@@ -33,7 +32,7 @@ func (s NameServer) Option(o *Options) {
 func loopback(last byte) []net.IPAddr { return []net.IPAddr{{IP: net.IPv4(127, 0, 0, last)}} }
 
 func TestResolverReturnsNewestKnownAddresses(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		server := make(NameServer, 1)
 		tr := withoutCarrier(t)
 		server.Option(tr.o)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/test/bufconn"
@@ -13,7 +14,6 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/internal/netproxy"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -33,7 +33,7 @@ func onWAN(t *testing.T, roundTrip time.Duration, test func(t *testing.T, w *wan
 }
 
 func (via carrier) onWAN(t *testing.T, roundTrip time.Duration, test func(t *testing.T, w *wan)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ca := meshtest.NewAuthority(t)
 		w := &wan{Network: netproxy.New(), t: t, via: via, roundTrip: roundTrip}
 		w.tls = func(id raft.PeerID) meshtest.Configs {

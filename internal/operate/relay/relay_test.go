@@ -16,7 +16,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -34,7 +33,7 @@ func post(body io.Reader) Request {
 
 func TestBodiesArriveWhole(t *testing.T) {
 	for _, size := range []int{0, 1, pieceBytes - 1, pieceBytes, 3*pieceBytes + 7} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			call := serving(t, func(w http.ResponseWriter, r *http.Request) {
 				time.Sleep(3 * idleTime) // pieces are refused meanwhile, and sent again
 				body, _ := io.ReadAll(r.Body)
@@ -55,7 +54,7 @@ func TestBodiesArriveWhole(t *testing.T) {
 }
 
 func TestARefusalEndsAnUpload(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		call := serving(t, http.NotFound)
 		body, w := strings.NewReader(strings.Repeat("x", 9*pieceBytes)), httptest.NewRecorder()
 		require.NoError(t, call.Do(t.Context(), "n2", post(body), w))
@@ -65,7 +64,7 @@ func TestARefusalEndsAnUpload(t *testing.T) {
 }
 
 func TestAnIncompleteBodyIsAnError(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		read := make(chan error, 1)
 		call := serving(t, func(w http.ResponseWriter, r *http.Request) {
 			_, err := io.ReadAll(r.Body)
@@ -91,7 +90,7 @@ func (s stalling) Write(p []byte) (int, error) {
 }
 
 func TestARequestLastsAsLongAsItsSender(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		written := make(chan error, 1)
 		call := serving(t, func(w http.ResponseWriter, _ *http.Request) {
 			_, err := w.Write(make([]byte, 3*pieceBytes))
@@ -110,7 +109,7 @@ func TestARequestLastsAsLongAsItsSender(t *testing.T) {
 }
 
 func TestOpenRequestsAreBounded(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		call := serving(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		var errs error
 		for id := range uint64(maxOpen + 1) {
@@ -156,7 +155,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func TestLengthOfAResponseIsRelayedOutsideItsHeader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		call := serving(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "6")
 			w.Write([]byte("backup"))

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
@@ -108,7 +108,7 @@ func (o output) differences(t *testing.T) (all []string) {
 
 func TestAllGroupsWhenNoProcessHasAll(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, file := newChain(t, 1, 2), filepath.Join(t.TempDir(), "before")
 		before := c.stock("tea", "..", "A", "a", "quiet")
 		after := c.stock("tea", "..", "A", "a", "young")
@@ -151,7 +151,7 @@ func TestAllGroupsWhenNoProcessHasAll(t *testing.T) {
 
 func TestLaggingReplicaDoesNotPassForAQuietGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, file := newChain(t, 3, 3), filepath.Join(t.TempDir(), "before")
 		c.stock("tea", "a", "b")
 		require.NoError(t, c.up[2].Stop(t.Context()))
@@ -170,7 +170,7 @@ func TestLaggingReplicaDoesNotPassForAQuietGroup(t *testing.T) {
 
 func TestUndoJoinsTheLogsOfAMovedGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, names := newChain(t, 1, 1), []string{"a", "b", "c", "d"}
 		stockAndCompact := func(item string) {
 			for range 3 {
@@ -212,7 +212,7 @@ func TestUndoJoinsTheLogsOfAMovedGroup(t *testing.T) {
 // The log of a small group keeps entry 1, but a new replica begins with a snapshot all the same.
 func TestUndoJoinsTheLogsOfASmallGroup(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, names := &chain{shopApp: newShop(), t: t, network: transport.NewNetwork(1), replicas: 1}, []string{"a", "b", "c", "d"}
 		c.grow(1)
 		beforeOthers := c.stock("tea", "a")

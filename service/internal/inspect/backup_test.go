@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,7 +20,6 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/typed"
@@ -41,7 +41,7 @@ func zipped(data []byte) []byte {
 }
 
 func TestBackupInEveryForm(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, item := newShop(), strings.Repeat("tea", 200_000)
 		n := start(t, a.App, t.TempDir())
 		want := map[string]int{item: 1, item + "s": 1} // more than one page of memory
@@ -66,7 +66,7 @@ func TestBackupInEveryForm(t *testing.T) {
 }
 
 func TestDamagedBackupIsRefused(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := newShop()
 		backup := backupOf(t, a, "tea")
 		refuse := func(data []byte) {
@@ -88,7 +88,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 }
 
 func TestPartialBackupFailsVerification(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, name := newShop(), fileWith(t, nil)
 		backup := backupOf(t, a, "tea")
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -122,7 +122,7 @@ func (d *diary) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestOwnSnapshotAndOwnCodec(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		saving := typed.New[diary](typed.NoRollback())
 		write := typed.Command(saving, "write", func(d *diary, _ raft.Entry, text string) (int, error) {
 			d.text = text
@@ -166,7 +166,7 @@ func TestMistypedCommandStartsNoMember(t *testing.T) {
 }
 
 func TestUnpackedArchive(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		contents := `{"version":1, "cluster":"shops", "groups":["default"]}`
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "groups.json"), []byte(contents), 0o600))
@@ -179,7 +179,7 @@ func TestUnpackedArchive(t *testing.T) {
 }
 
 func TestFileOfAMemberPointsToItsDirectory(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea"))
@@ -194,7 +194,7 @@ func TestFileOfAMemberPointsToItsDirectory(t *testing.T) {
 }
 
 func TestSuccessfulRestoreIsNotCalledAbandoned(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea"))

@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
@@ -23,7 +22,7 @@ import (
 )
 
 func TestReplayFollowsKeysSessionsAndRestores(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea", typed.Key("k")))
@@ -65,7 +64,7 @@ func TestReplayFollowsKeysSessionsAndRestores(t *testing.T) {
 }
 
 func TestCommandThatPanicsOrIsUnknownIsNamed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea"))
@@ -91,7 +90,7 @@ func TestCommandThatPanicsOrIsUnknownIsNamed(t *testing.T) {
 }
 
 func TestInspectionHasNoSideEffects(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, running, dir := newShop(), t.TempDir(), t.TempDir()
 		n := start(t, a.App, running)
 		do(t, n, a.add.Encode("tea"))
@@ -122,7 +121,7 @@ func TestInspectionHasNoSideEffects(t *testing.T) {
 }
 
 func TestDamagedLogPointsToTheSnapshot(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea"))
@@ -177,7 +176,7 @@ func TestUnprovenEntriesAndWitness(t *testing.T) {
 }
 
 func TestOneGroupOfMany(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		h, err := node.NewHost(node.HostOptions{
 			ID: "n1", Dir: dir, Logger: quiet, Transport: transport.NewNetwork(1).Transport("n1:1"),

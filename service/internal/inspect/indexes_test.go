@@ -2,11 +2,11 @@ package inspect
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -27,7 +27,7 @@ func accountsBy(index, field string) (*typed.App[accounts], *typed.CommandOf[acc
 }
 
 func TestDuplicatesOfANewIndexAreListedAndAChangedIndexIsRefused(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		released, add := accountsBy("login", "Nick")
 		dir := t.TempDir()
 		n := start(t, released, dir)

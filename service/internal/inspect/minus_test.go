@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -80,7 +80,7 @@ func ledgerMinus(seed, otherSeed uint64) []string {
 
 func TestMinusPrintsExactlyWhatTheOtherStateLacks(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app, dir := typed.New[ledger](typed.NoRollback()), t.TempDir()
 		fill := typed.Command(app, "fill", fillLedger)
 		n := start(t, app, dir)

@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -20,7 +20,7 @@ import (
 
 func TestBaseIsPickedFromADirectory(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir, backups := newShop(), t.TempDir(), t.TempDir()
 		n, stranger := start(t, a.App, dir), start(t, a.App, t.TempDir())
 		store := func(name string, data []byte) {
@@ -60,7 +60,7 @@ func TestBaseIsPickedFromADirectory(t *testing.T) {
 func TestLogContinuesTheImportedBackup(t *testing.T) {
 	slow.Test(t)
 	for _, how := range []string{"as it is", "held", "renamed"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			a, dir := newShop(), t.TempDir()
 			backUpWith := func(item string) []byte {
 				old := start(t, a.App, t.TempDir())

@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -20,7 +20,7 @@ import (
 func TestServiceWithOwnStoreWarnsOfTheMissingArchive(t *testing.T) {
 	for _, own := range []string{"nothing", "log", "snapshots"} {
 		t.Run(own, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var lines bytes.Buffer
 				link, dir := transport.NewNetwork(1).Transport("n1:1"), t.TempDir()
 				defer link.Close()

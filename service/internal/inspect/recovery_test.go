@@ -9,11 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -34,7 +34,7 @@ func recovered[S any](t *testing.T, app *typed.App[S], args ...any) []byte {
 }
 
 func TestRecoveredBackupRepeatsNoIndex(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea"))
@@ -74,7 +74,7 @@ func TestRecoveredBackupRepeatsNoIndex(t *testing.T) {
 }
 
 func TestRecoveryDoesNotLeadToTheEmptyState(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		tooEarly := time.Now().Add(-time.Hour).Format(time.RFC3339)
 		n := start(t, a.App, dir)
@@ -92,7 +92,7 @@ func TestRecoveryDoesNotLeadToTheEmptyState(t *testing.T) {
 }
 
 func TestLogContinuesAnOlderBackup(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea"))
@@ -152,7 +152,7 @@ func TestLogContinuesAnOlderBackup(t *testing.T) {
 }
 
 func TestDroppedCommandDoesNotLeadToAnEarlierMoment(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
 		n := start(t, a.App, dir)
 		do(t, n, a.add.Encode("tea"))
@@ -189,7 +189,7 @@ func TestRecoveredStateHasItsKeysAlarmsAndEvents(t *testing.T) {
 		RemindAt time.Time
 		Events   typed.Log[string]
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app, dir := typed.New[orders](), t.TempDir()
 		place := typed.Command(app, "place", func(o *orders, e raft.Entry, name string) (int, error) {
 			o.Placed++

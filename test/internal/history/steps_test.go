@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/test/internal/history"
 	"github.com/jraft-go/jraft/transport"
@@ -41,7 +41,7 @@ func TestLongCrashes(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprint(verb, "-", name), func(t *testing.T) {
-				bubble.Parallel(t)
+				t.Parallel()
 				c.Verb, c.Step = verb, *stepFlag
 				if c.Step > 0 {
 					crash(t, c)
@@ -60,7 +60,7 @@ func TestLongCrashes(t *testing.T) {
 // crash reports whether the work had that many steps.
 func crash(t *testing.T, c history.Crash) (crashed bool) {
 	name := t.Name()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := history.PlayCrash(c, func(p history.Program) history.System { return openCluster(t, 0, p) })
 		crashed = r.Counts["crashes"] > 0
 		if len(r.Failures) > 0 || *printFlag {

@@ -16,11 +16,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 var (
@@ -94,7 +93,7 @@ func PlayIfChild(t *testing.T, exit func(code int), play func(cell, dir string, 
 	cryptotest.SetGlobalRandom(t, 1)
 	var seconds atomic.Int64
 	go exitIfStill(&seconds, exit)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		go func() {
 			for range time.Tick(time.Second) {
 				seconds.Add(1)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // slowStore delays and counts the calls of Get.
@@ -32,7 +31,7 @@ func numberedKey(i int) string { return fmt.Sprintf("%04d", i) }
 
 // onSlowDisk runs a test in virtual time, on a tree of 1,000 entries whose recent lookups have taken a millisecond each.
 func onSlowDisk(t *testing.T, test func(*testing.T, *Disk, *Tree, *slowStore)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		store := &slowStore{delay: time.Millisecond}
 		d, _ := openDisk(t, &store.engine)
 		defer d.Close()

@@ -13,7 +13,6 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/typed/internal/btree"
 )
 
@@ -115,7 +114,7 @@ func TestChangesOfAllGroupsAreBoundedAndDrain(t *testing.T) {
 	const n = 64
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 0))
 				groups, total := startGroups(t, n, func(int) time.Duration { return time.Duration(r.IntN(1<<(5*seed))) * time.Millisecond })
 				for range 150 {
@@ -136,7 +135,7 @@ func TestChangesOfAllGroupsAreBoundedAndDrain(t *testing.T) {
 }
 
 func TestOneBusyGroupGetsCheckpointsOfTheFullSize(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		groups, _ := startGroups(t, 256, func(int) time.Duration { return 0 })
 		for range 3*testLeast/testBatch + 10 {
 			require.True(t, groups[0].offer())
@@ -146,7 +145,7 @@ func TestOneBusyGroupGetsCheckpointsOfTheFullSize(t *testing.T) {
 }
 
 func TestHangingStoresStopNoOtherGroup(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		groups, total := startGroups(t, 16, func(i int) time.Duration { return time.Duration(i) * time.Hour })
 		for _, g := range groups[1:] {
 			for g.offer() {

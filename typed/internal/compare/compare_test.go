@@ -5,11 +5,10 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 type fakeMember struct {
@@ -44,7 +43,7 @@ func start(t *testing.T) (*Comparer, *fakeMember) {
 }
 
 func TestAChangeCausesOneComparison(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, m := start(t)
 		require.Zero(t, m.comparisonsIn(time.Hour))
 
@@ -60,7 +59,7 @@ func TestAChangeCausesOneComparison(t *testing.T) {
 }
 
 func TestComparisonWaitsUntilItIsCheapAndReliable(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, m := start(t)
 		c.NoteRestore(time.Now().Add(-2 * maxComparedPause))
 		require.Zero(t, m.comparisonsIn(time.Hour))

@@ -5,11 +5,10 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // fakeMember counts its running goroutines.
@@ -26,7 +25,7 @@ func (m *fakeMember) Go(f func()) {
 }
 
 func TestIdleWorkerHasNoGoroutineAndRunsWhenDue(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var m fakeMember
 		var steps atomic.Int32
 		ctx, endTerm := context.WithCancel(t.Context())
@@ -48,7 +47,7 @@ func TestIdleWorkerHasNoGoroutineAndRunsWhenDue(t *testing.T) {
 }
 
 func TestStepThatPanicsIsRetriedWithBackoffAndReported(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var steps atomic.Int32
 		w := New(t.Context(), new(fakeMember), "the task", func(context.Context) (time.Duration, error) {
 			steps.Add(1)

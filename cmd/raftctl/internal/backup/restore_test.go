@@ -6,12 +6,12 @@ import (
 	"io"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestProgressIsShownOnATerminalOnly(t *testing.T) {
@@ -19,7 +19,7 @@ func TestProgressIsShownOnATerminalOnly(t *testing.T) {
 	for interactive, want := range map[bool]string{
 		true: eraseLine + "0s  sent 1.0 MiB of 3.0 MiB" + eraseLine, false: "",
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var screen bytes.Buffer
 			u := &upload{size: 3 << 20}
 			restoring := &cli.Output{Messages: &screen, Interactive: interactive}

@@ -4,15 +4,14 @@ import (
 	"context"
 	"net/http/httptrace"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 func TestALookupDoesNotCountAgainstAMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := withPatience(t.Context(), ReadTime)
 		defer cancel()
 		trace := httptrace.ContextClientTrace(ctx)

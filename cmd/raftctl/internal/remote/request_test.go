@@ -9,12 +9,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 const runningStatus = `{"id": "n1", "role": "leader", "leader": "n1", "members": [{"id": "n1", "addr": "a:1", "role": "voter"}]}`
@@ -52,7 +52,7 @@ func TestFrozenMembers(t *testing.T) {
 		{hosts: "freezes,up", posted: "freezes", timeout: time.Minute, took: time.Minute + GraceTime,
 			code: cli.ExitUnknown},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var network freezing
 			c := Client{addrs: []string{row.hosts}, timeout: row.timeout}
 			require.NoError(t, c.connect())
@@ -103,7 +103,7 @@ func TestRequestWaitsForAStartingMember(t *testing.T) {
 		{hosts: "starts", startup: time.Hour, took: AnswerTime - ConfirmPause, refused: true},
 		{hosts: "starts", startup: time.Hour, timeout: time.Second, took: time.Second - ConfirmPause, refused: true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			begin := time.Now()
 			c := Client{addrs: []string{row.hosts}, timeout: row.timeout}
 			require.NoError(t, c.connect())

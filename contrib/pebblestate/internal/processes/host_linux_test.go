@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +18,6 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -103,7 +103,7 @@ func (h *soleHost) earlierStates() []string {
 
 func TestStoreOfAGroupThatNeverRanIsDeletedButALastCopyIsNot(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		crashed := t.TempDir()
 		h := openSoleHost(t, t.TempDir())
 		require.NoError(t, h.create("old").Stop(t.Context()))
@@ -127,7 +127,7 @@ func TestStoreOfAGroupThatNeverRanIsDeletedButALastCopyIsNot(t *testing.T) {
 
 func TestDeletedGroupStaysDeletedAfterARestart(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := openSoleHost(t, t.TempDir())
 		n := h.create("g")
 		var backup bytes.Buffer
@@ -152,7 +152,7 @@ func TestDeletedGroupStaysDeletedAfterARestart(t *testing.T) {
 
 func TestHostGivesUpTheEarlierStatesOfAllGroupsOnATightDisk(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := openSoleHost(t, t.TempDir())
 		a, stopped := h.create("a"), h.create("b")
 		require.NoError(t, stopped.Stop(t.Context()))
@@ -173,7 +173,7 @@ func TestHostGivesUpTheEarlierStatesOfAllGroupsOnATightDisk(t *testing.T) {
 
 func TestGroupsOnDiskShareTheLogThatARestartReads(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := openSoleHost(t, t.TempDir())
 		busy, calm := h.create("busy"), h.create("calm")
 		earlier, padding := h.earlierStates(), make([]byte, 1<<20)
