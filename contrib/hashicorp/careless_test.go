@@ -76,8 +76,12 @@ func TestSameFounderAtARecycledAddressJoinsTheOldGroup(t *testing.T) {
 		heir := g.members[2]
 		g.write(a, "old")
 
-		g.restartEmpty(heir)
-		g.must(heir.BootstrapCluster(Configuration{Servers: []Server{heir.Server, {ID: "b", Address: "new/1"}, {ID: "c", Address: "new/2"}}}))
+		// Bootstrap the stores before the start. A running server refuses to bootstrap once the old leader has reached it.
+		g.must(heir.Shutdown())
+		heir.store, heir.snaps = NewInmemStore(), NewInmemSnapshotStore()
+		first := Configuration{Servers: []Server{heir.Server, {ID: "b", Address: "new/1"}, {ID: "c", Address: "new/2"}}}
+		require.NoError(g, BootstrapCluster(heir.config, heir.store, heir.store, heir.snaps, heir.trans, first))
+		g.restart(heir)
 
 		g.allHave("old")
 		require.Equal(g, a.GetConfiguration().Configuration(), heir.GetConfiguration().Configuration())
