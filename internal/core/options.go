@@ -301,7 +301,7 @@ type times struct {
 	// wins sooner.
 	refusedRecovery time.Duration
 	// peerCheck is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
-	// would have answered by then, or elected a leader.
+	// would have answered by then, or elected a leader. An empty member waits as long for an answer from Options.Peers.
 	peerCheck time.Duration
 	// search is how long a peer must be silent before this member tries alternative addresses for it, and also the time
 	// between attempts. The wait keeps a healthy group from dialing outdated addresses.
