@@ -35,7 +35,7 @@ const (
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
 		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants)
+		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -84,6 +84,7 @@ func TestMutants(t *testing.T) {
 			failSeeded(t, list, requestKeyMutants, "../../service", "RetriesUnderFaults/"+machine, "-retry-seeds", "100")
 		})
 	}
+	t.Run("seeds", func(t *testing.T) { failSeeded(t, list, seedMutants, "../operate/discovery", "RecordOfRelease15") })
 	t.Run("turns", func(t *testing.T) { failSeeded(t, list, keyTurnMutants, "../routecalls", "ARetry") })
 	t.Run("histories of protections", func(t *testing.T) { compareAll(t, list) })
 	t.Run("pool", func(t *testing.T) {

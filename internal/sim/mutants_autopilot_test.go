@@ -68,3 +68,9 @@ var autopilotScripted = []mutant{
 	{"two witnesses found a group", "internal/operate/discovery/founding.go", [][2]string{
 		{"slices.DeleteFunc(slices.Clone(list), Founder.isWitness)", "slices.Clone(list)"}}},
 }
+
+// seedMutants need records of release 15, which the simulator does not write. The tests of package discovery must find them.
+var seedMutants = []mutant{
+	{"a record of release 15 proves that a seed was a member", "internal/operate/discovery/seedless.go", [][2]string{
+		{" && c.SeedTerms == a.o.Terms", ""}}},
+}
