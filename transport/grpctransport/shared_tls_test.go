@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -41,8 +40,7 @@ func newTLSDir(t *testing.T, own, authority *certstest.Cert) tlsDir {
 func (d tlsDir) path(name string) string { return filepath.Join(string(d), name) }
 
 func (d tlsDir) write(t *testing.T, name, text string) {
-	require.NoError(t, os.WriteFile(d.path("new"), []byte(text), 0o600))
-	require.NoError(t, os.Rename(d.path("new"), d.path(name)))
+	meshtest.ReplaceFile(t, d.path(name), text)
 }
 
 func (d tlsDir) renew(t *testing.T, own *certstest.Cert) {

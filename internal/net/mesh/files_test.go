@@ -42,16 +42,9 @@ func (f files) write(t *testing.T, own tls.Certificate, roots ...*tls.Certificat
 // replace writes the files in the opposite order to that in which a transport reads them, which it
 // may do at any moment. So it never sees the new certificate with the old authorities.
 func (f files) replace(t *testing.T, certificate, key, authorities string) {
-	replaceFile(t, f.authorities, authorities)
-	replaceFile(t, f.key, key)
-	replaceFile(t, f.certificate, certificate)
-}
-
-// replaceFile lets no reader see an empty or half written file.
-func replaceFile(t *testing.T, path, text string) {
-	require.NoError(t, os.WriteFile(path+".new", []byte(text), 0o600))
-	// Windows refuses the rename while a transport reads the file.
-	meshtest.Until(t, func() bool { return os.Rename(path+".new", path) == nil }, "the file is replaced")
+	meshtest.ReplaceFile(t, f.authorities, authorities)
+	meshtest.ReplaceFile(t, f.key, key)
+	meshtest.ReplaceFile(t, f.certificate, certificate)
 }
 
 func pemOf(kind string, der []byte) string {
@@ -111,7 +104,7 @@ func TestUnusableFiles(t *testing.T) {
 
 		// A new certificate is there, but its key is not yet.
 		next := meshtest.Issue(t, &ca, time.Time{}, "raft://c/A")
-		replaceFile(t, ofA.certificate, pemOf("CERTIFICATE", next.Certificate[0]))
+		meshtest.ReplaceFile(t, ofA.certificate, pemOf("CERTIFICATE", next.Certificate[0]))
 		for range 2 {
 			a.mesh.Disconnect(b.Addr())
 			meshtest.Arrives(t, a, b.Addr(), in)

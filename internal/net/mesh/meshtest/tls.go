@@ -10,6 +10,7 @@ import (
 	"math/big"
 	"net"
 	"net/url"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -103,4 +104,12 @@ func ConfigsOf(own tls.Certificate, roots ...*tls.Certificate) Configs {
 		Server: &tls.Config{Certificates: certs, ClientCAs: pool},
 		Client: &tls.Config{Certificates: certs, RootCAs: pool},
 	}
+}
+
+// ReplaceFile replaces a file that a transport may be reading. No reader sees it empty or half written.
+func ReplaceFile(t testing.TB, path, text string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(path+".new", []byte(text), 0o600))
+	// Windows refuses the rename while the file is open.
+	Until(t, func() bool { return os.Rename(path+".new", path) == nil }, "the file is replaced")
 }
