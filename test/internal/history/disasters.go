@@ -1,6 +1,7 @@
 package history
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -14,6 +15,10 @@ import (
 // lastCopiesAreKept names the check that a machine keeps its data after a forced recovery has excluded it. It may have
 // the only copy of acknowledged writes, so only an operator may wipe it. See also check_kept.go.
 const lastCopiesAreKept = "the last copies are kept"
+
+// MovedOntoLostMachines is the key in Result.Counts for the groups that have lost their majority only because a move
+// went on during the disaster.
+const MovedOntoLostMachines = "groups that were moved onto lost machines"
 
 // loseMajority takes down most or all voters of a group, and then recovers or replaces the group. A survivor may have
 // missed writes, or even its own removal. Sometimes the lost machines return afterwards.
@@ -42,15 +47,26 @@ func (r *run) loseMajority(d dice) bool {
 		return !m.gone && g.conf.IsVoter(m.ID) && (m != behind || total)
 	})
 	r.observe()
-	hit := filter(r.live(), func(g *group) bool { return !r.keepsMajority(g, false, lost) })
+	losesMajority := func(g *group) bool { return !r.keepsMajority(g, false, lost) }
+	hit := filter(r.live(), losesMajority)
 	before := r.lastStates(hit)
 	ended := r.allowDataLoss(hit)
 	for _, m := range lost {
 		r.decommission(m, false)
 	}
 	r.pause(d.upTo(3 * time.Second))
+	survivors := filter(r.machines, (*machine).exists)
+	for _, m := range survivors {
+		r.halt(m, true)
+	}
+	// The machines are lost one by one. Meanwhile a move can put the majority of another group on them.
+	moved := filter(r.live(), losesMajority)
+	r.Counts[MovedOntoLostMachines] += len(moved)
+	maps.Copy(before, r.lastStates(moved))
+	endedForMoved := r.allowDataLoss(moved)
+	hit = append(hit, moved...)
 
-	recovered := r.recoverSurvivors(hit)
+	recovered := r.recoverSurvivors(survivors, hit)
 	r.addMissingMachines()
 	if len(r.Failures) > 0 {
 		return false
@@ -64,6 +80,7 @@ func (r *run) loseMajority(d dice) bool {
 		r.replaceLostGroup(g, d)
 	}
 	ended()
+	endedForMoved()
 	if !d.oneIn(3) && r.settle() {
 		r.checkServed(filter(r.machines, (*machine).serves))
 		r.returnGivenUp(lost, recovered, before)
@@ -93,10 +110,9 @@ func (r *run) allowDataLoss(groups []*group) (end func()) {
 	}
 }
 
-// recoverSurvivors forces a recovery on all remaining machines. It returns those of the given groups that were
-// recovered.
-func (r *run) recoverSurvivors(hit []*group) []*group {
-	survivors := filter(r.machines, (*machine).exists)
+// recoverSurvivors forces a recovery on the stopped survivors, and starts them. It returns those of the given groups
+// that were recovered.
+func (r *run) recoverSurvivors(survivors []*machine, hit []*group) []*group {
 	// Find the machines whose application is too old for one of their groups, to upgrade them below. The recovery may
 	// keep such a machine as a member, because it can have the longest log.
 	outdated := filter(survivors, func(m *machine) bool {
@@ -104,9 +120,6 @@ func (r *run) recoverSurvivors(hit []*group) []*group {
 			return g.conf.Version > m.Version && (g.lists(m.ID) || r.system.Holds(m.ID, g.name))
 		})
 	})
-	for _, m := range survivors {
-		r.halt(m, true)
-	}
 	var recovered []raft.GroupID
 	var err error
 	r.unlocked(func() { recovered, err = r.directed.Recover(ids(survivors)) })

@@ -129,13 +129,24 @@ func TestLongHistories(t *testing.T) {
 // The goroutines decide whether this history meets the limit, which it does in about one run of twelve.
 func TestBatchThatSuddenlyTakesLong(t *testing.T) {
 	slow.Test(t)
-	s := systems[slices.IndexFunc(systems, func(s system) bool { return s.name == "durableload" })]
+	playUntil(t, "durableload", 1799102622027, checkers.UnmeasuredBatch.String())
+}
+
+// A joint configuration puts the majority of g3 on machines that are being lost, in about one run of three.
+func TestMoveOntoMachinesThatAreBeingLost(t *testing.T) {
+	slow.Test(t)
+	playUntil(t, "disks", 1799432516017, history.MovedOntoLostMachines)
+}
+
+// playUntil repeats the history of a seed until it has had the event.
+func playUntil(t *testing.T, name string, seed uint64, event string) {
+	s := systems[slices.IndexFunc(systems, func(s system) bool { return s.name == name })]
 	totals := map[string]int{}
-	for run := 0; totals[checkers.UnmeasuredBatch.String()] == 0 && !t.Failed(); run++ {
+	for run := 0; totals[event] == 0 && !t.Failed(); run++ {
 		if run == 40 {
-			t.Skip("no run has met the limit")
+			t.Skipf("no run has had this event: %s", event)
 		}
-		t.Run(fmt.Sprint(run), func(t *testing.T) { s.playSeeds(t, 1799102622027, 1, totals) })
+		t.Run(fmt.Sprint(run), func(t *testing.T) { s.playSeeds(t, seed, 1, totals) })
 	}
 }
 
