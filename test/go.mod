@@ -9,8 +9,8 @@ tool github.com/jraft-go/jraft/cmd/raftctl
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
-	github.com/jraft-go/jraft v0.0.0-20270108123234-1177ae8c1b5b
-	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20270108123234-1177ae8c1b5b
+	github.com/jraft-go/jraft v0.0.0-20270108190430-79a4e34c7e62
+	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20270108190430-79a4e34c7e62
 	github.com/stretchr/testify v1.12.1
 	go.etcd.io/bbolt v1.5.1
 	google.golang.org/grpc v1.86.0

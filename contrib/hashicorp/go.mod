@@ -8,7 +8,7 @@ require (
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-msgpack/v2 v2.1.5
 	github.com/hashicorp/raft v1.7.3
-	github.com/jraft-go/jraft v0.0.0-20270108123234-1177ae8c1b5b
+	github.com/jraft-go/jraft v0.0.0-20270108190430-79a4e34c7e62
 	github.com/stretchr/testify v1.12.1
 )
 

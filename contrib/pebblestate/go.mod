@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7
-	github.com/jraft-go/jraft v0.0.0-20270108123234-1177ae8c1b5b
+	github.com/jraft-go/jraft v0.0.0-20270108190430-79a4e34c7e62
 	github.com/stretchr/testify v1.12.1
 	golang.org/x/sys v0.51.0
 )

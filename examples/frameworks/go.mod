@@ -5,7 +5,7 @@ go 1.27.0
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/danielgtaylor/huma/v2 v2.42.0
-	github.com/jraft-go/jraft v0.0.0-20270108123234-1177ae8c1b5b
+	github.com/jraft-go/jraft v0.0.0-20270108190430-79a4e34c7e62
 	google.golang.org/protobuf v1.36.12
 )
 

@@ -3,8 +3,8 @@ module github.com/jraft-go/jraft/examples/sofajraft
 go 1.27.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270108123234-1177ae8c1b5b
-	github.com/jraft-go/jraft/contrib/sofajraft v0.0.0-20270108123234-1177ae8c1b5b
+	github.com/jraft-go/jraft v0.0.0-20270108190430-79a4e34c7e62
+	github.com/jraft-go/jraft/contrib/sofajraft v0.0.0-20270108190430-79a4e34c7e62
 	github.com/stretchr/testify v1.12.1
 )
 

@@ -6,8 +6,8 @@ require (
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/hashicorp/raft-wal v0.4.2
-	github.com/jraft-go/jraft v0.0.0-20270108123234-1177ae8c1b5b
-	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20270108123234-1177ae8c1b5b
+	github.com/jraft-go/jraft v0.0.0-20270108190430-79a4e34c7e62
+	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20270108190430-79a4e34c7e62
 	github.com/stretchr/testify v1.12.1
 )
 
