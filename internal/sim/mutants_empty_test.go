@@ -2,16 +2,16 @@ package sim
 
 // emptyScripted are defects in how an empty member begins.
 var emptyScripted = []mutant{
-	{"an empty member gets the log although the leader has a snapshot", "internal/core/figure2_replication.go", [][2]string{
-		{" || c.beginsWithSnapshot(p) {", " {"}}},
-	{"a member with only the initial peers does not count as empty", "internal/core/empty_members.go", [][2]string{
-		{"p.Next > firstPeersOnly.Index+1", "p.Next > firstPeersOnly.Index"}}},
-	{"an empty member gets the log while the leader saves for it", "internal/core/empty_members.go", [][2]string{
-		{"!p.catchUp.getsLog", "!p.catchUp.getsLog && !c.log.Snapshot().Mark"}}},
-	{"a new voter waits for the rate limit of snapshots", "internal/core/catch_up.go", [][2]string{
-		{"isUrgent && !k.hadFirstSave", "isUrgent && k.hadFirstSave"}}},
-	{"only a typed group saves for a new voter despite the rate limit", "internal/core/catch_up.go", [][2]string{
-		{"!c.configuration().IsVoter(p.ID) || c.beginsWithSnapshot(p)", "c.beginsWithSnapshot(p)"}}},
+	{"an empty member gets the log although the leader has a snapshot", "replicator/snapshot.go", [][2]string{
+		{"l.FirstToSend() || r.beginsWithSnapshot(l)", "l.FirstToSend()"}}},
+	{"a member with only the initial peers does not count as empty", "replicator/snapshot.go", [][2]string{
+		{"r.next <= firstData", "r.next < firstData"}}},
+	{"an empty member gets the log while the leader saves for it", "replicator/snapshot.go", [][2]string{
+		{"!r.install.getsLog", "!r.install.getsLog && !l.Log().Snapshot().Mark"}}},
+	{"a new voter waits for the rate limit of snapshots", "replicator/snapshot.go", [][2]string{
+		{"urgent = !r.install.hadUrgentSave", "urgent = r.install.hadUrgentSave"}}},
+	{"only a typed group saves for a new voter despite the rate limit", "replicator/snapshot.go", [][2]string{
+		{"(!l.SnapshotPolicy(r.ID).Voter || r.beginsWithSnapshot(l))", "r.beginsWithSnapshot(l)"}}},
 	{"an empty member takes a witness's entries in place of the snapshot", "internal/core/witness_relay.go", [][2]string{
 		{" && !c.awaitsFirstSnapshot()", ""}}},
 	{"an empty member that only the witness reaches stays empty", "internal/core/empty_members.go", [][2]string{

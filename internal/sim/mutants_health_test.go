@@ -2,9 +2,8 @@ package sim
 
 // healthMutants are defects of the verdict on health, and of the time of entries.
 var healthMutants = []mutant{
-	{"a member that stores entries is healthy, whatever it applies",
-		"internal/core/observe/observe.go", [][2]string{
-			{"f.apply.note(now, p.Applied,", "f.apply.note(now, log.Commit,"}}},
+	{"a member that stores entries is healthy, whatever it applies", "internal/core/observe/observe.go", [][2]string{
+		{"f.apply.note(now, applied,", "f.apply.note(now, log.Commit,"}}},
 	{"the streams of an idle group look broken", "internal/core/status.go", [][2]string{
 		{"c.send(c.leader, &message.Propose{})", ""}}},
 	{"a leader trusts its own clock", "internal/core/clock/group.go", [][2]string{
@@ -21,5 +20,5 @@ var healthScripted = []mutant{
 	{"a group with a leader can commit", "internal/operate/health/health.go", [][2]string{
 		{`why := j.whyNoCommit(); why != ""`, `why := j.whyNoCommit(); false`}}},
 	{"heartbeats count for the stream of entries", "internal/core/observe/observe.go", [][2]string{
-		{"if f.log.begun && p.Match > max(f.log.index, f.bypassed) {", "if true {"}}},
+		{"if f.log.begun && match > max(f.log.index, f.bypassed) {", "if true {"}}},
 }

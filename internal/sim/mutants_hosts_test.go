@@ -10,7 +10,7 @@ var hostScripted = []mutant{
 	{"on a host, unwritten entries are not charged", "internal/member/memory_share.go", [][2]string{
 		{"s.setUnwrittenCharge(s.round(m.core.UnwrittenMemory()))", ""}}},
 	{"on a host, unwritten entries of a follower have no limit", "internal/core/slow_disk.go", [][2]string{
-		{"if isCommand(&entries[i]) && c.awaitsDisk(more) {", "if false {"}}},
+		{"if message.IsCommand(&entries[i]) && c.awaitsDisk(more) {", "if message.IsCommand(&entries[i]) && false {"}}},
 	{"on a host, unwritten entries of a leader have no limit", "internal/core/forwarding.go", [][2]string{
 		{"if c.commandAwaitsDisk(memory) {", "if false {"}}},
 	{"on a host, unwritten entries that were forwarded have no limit", "internal/core/forwarding.go", [][2]string{
@@ -36,7 +36,7 @@ var hostScripted = []mutant{
 	{"on a host, a leader never rests", "internal/core/quiescence.go", [][2]string{
 		{"return !c.o.LeaseReads &&", "return false &&"}}},
 	{"on a host, a leader rests on a lost append", "internal/core/quiescence.go", [][2]string{
-		{" || p.Match < last ||", " ||"}}},
+		{" || p.Match() < last ||", " ||"}}},
 	{"on a host, a leader rests beside a hung state machine", "internal/core/quiescence.go",
 		[][2]string{
 			{" || p.Applied < l.deferral.owed ||", " ||"}}},
@@ -57,9 +57,9 @@ var hostScripted = []mutant{
 	{"on a host, a leader sleeps without a quorum", "internal/core/quiescence.go", [][2]string{
 		{"objects) && c.liveQuorum() &&", "objects) &&"}}},
 	{"on a host, a leader sleeps while a follower lags", "internal/core/quiescence.go", [][2]string{
-		{"p.Match < last || p.Applied < last || p.State != replicator.Replicate ||", "last == 0 ||"}}},
+		{"p.Match() < last || p.Applied < last || p.State() != replicator.Replicate ||", "last == 0 ||"}}},
 	{"on a host, a leader sleeps on a lost probe", "internal/core/quiescence.go", [][2]string{
-		{" || p.State != replicator.Replicate ||", " ||"}}},
+		{" || p.State() != replicator.Replicate ||", " ||"}}},
 	{"on a host, former members keep a group busy", "internal/core/unknown_peers.go", [][2]string{
 		{"pause = c.times.removedPause", "_ = pause"}}},
 	{"on a host, a follower waits for heartbeats for ever", "internal/core/quiescence.go", [][2]string{
