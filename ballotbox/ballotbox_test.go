@@ -125,7 +125,7 @@ func TestNoQuorumWithoutVoters(t *testing.T) {
 
 func TestCountingAllocatesNothing(t *testing.T) {
 	c := founded(raft.Configuration{Voters: peers(1<<9 - 1), Outgoing: peers(1<<9 - 1)})
-	var box ballotbox.Box
+	var box ballotbox.BallotBox
 	var ballot ballotbox.Ballot
 	for _, id := range ids {
 		ballot.Record(first(id), true)
@@ -235,7 +235,7 @@ func matching(match ...raft.Index) func(raft.PeerID) raft.Index {
 // term.
 func TestFigure8(t *testing.T) {
 	c := raft.Configuration{Voters: peers(1<<5 - 1)}
-	var b ballotbox.Box
+	var b ballotbox.BallotBox
 	b.Learn(1)
 	b.Lead(4)
 	require.False(t, b.Count(&c, matching(4, 3, 2, 1, 1)))
@@ -250,7 +250,7 @@ func TestFigure8(t *testing.T) {
 
 func TestOnlyLeadersCount(t *testing.T) {
 	c := raft.Configuration{Voters: peers(7)}
-	var b ballotbox.Box
+	var b ballotbox.BallotBox
 	require.False(t, b.Count(&c, matching(9, 9, 9)), "never led")
 	b.Lead(1)
 	require.True(t, b.Count(&c, matching(9, 5, 0)))
@@ -263,7 +263,7 @@ func TestOnlyLeadersCount(t *testing.T) {
 // A box is compared with the plain rules of the paper, at random.
 func TestBox(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var b ballotbox.Box
+		var b ballotbox.BallotBox
 		commit, own := raft.Index(0), raft.Index(0)
 		index := rapid.Map(rapid.Uint64Range(0, 12), func(u uint64) raft.Index { return raft.Index(u) })
 		t.Repeat(map[string]func(*rapid.T){

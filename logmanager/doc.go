@@ -3,7 +3,7 @@
 // result of [OpenDir] or [OpenMemory], a store from logmanager/boltlog, or your own. The rest of the package serves
 // other packages of this module.
 //
-// [Tail] is the in-memory view of one group's log that the protocol uses. It collects changes into a [Write] for a
+// [LogManager] is the in-memory view of one group's log that the protocol uses. It collects changes into a [Write] for a
 // store to execute, and tracks which changes are durable.
 //
 // [Segments] keeps the logs and hard states of all groups in one ordered stream of batches, in files of fixed size.

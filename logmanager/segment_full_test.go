@@ -222,7 +222,7 @@ func TestSizesOfAStoredLog(t *testing.T) {
 		require.NoError(t, err)
 		stored, err := s.Load("g")
 		require.NoError(t, err)
-		tail, err := logmanager.NewTail(stored, raft.SnapshotMeta{}, 0)
+		tail, err := logmanager.New(stored, raft.SnapshotMeta{}, 0)
 		require.NoError(t, err)
 		if round == 1 { // 1000 entries of 10 KiB and 25 bytes
 			at := tail.Trailing(1000, 2<<20)

@@ -48,7 +48,7 @@ func (c *content) state(i raft.Index) []byte {
 type disk struct {
 	log       *logmanager.Segments
 	snapshots *snapshot.Files
-	tail      *logmanager.Tail
+	tail      *logmanager.LogManager
 	newest    raft.SnapshotMeta
 }
 
@@ -79,7 +79,7 @@ func start(files vfs.FS) (*disk, error) {
 	d.newest, _ = d.snapshots.Newest()
 	stored, err := d.log.Load(group)
 	if err == nil {
-		d.tail, err = logmanager.NewTail(stored, d.newest, 1<<20)
+		d.tail, err = logmanager.New(stored, d.newest, 1<<20)
 	}
 	return d, err
 }

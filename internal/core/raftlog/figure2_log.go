@@ -12,10 +12,10 @@ import (
 
 // Log is one member's log, with the indexes up to which it is verified, committed, applied and covered by a snapshot.
 type Log struct {
-	// tail holds the persistent state of Figure 2: currentTerm, votedFor and the entries.
-	tail *logmanager.Tail
+	// manager holds the persistent state of Figure 2: currentTerm, votedFor and the entries.
+	manager *logmanager.LogManager
 	// box holds Figure 2's commitIndex. sofa-jraft calls this the ballot box.
-	box ballotbox.Box
+	box ballotbox.BallotBox
 	// verified is the last index at which the log is known to match the current leader's. The leader's commit index is
 	// accepted only up to here (§5.3).
 	verified raft.Index
@@ -65,27 +65,27 @@ type Options struct {
 // the newest valid one on disk, or zero. The log may begin later than that; see [Log.LacksState].
 func New(o Options, s logmanager.Stored, snapshot raft.SnapshotMeta) (Log, error) {
 	start := o.start(&s, snapshot)
-	tail, err := logmanager.NewTail(s, start, o.CacheBytes)
+	manager, err := logmanager.New(s, start, o.CacheBytes)
 	if err != nil {
 		return Log{}, err
 	}
 	l := Log{
-		tail: tail, dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
-		target:     applyTarget{next: tail.Last().Index},
+		manager: manager, dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
+		target:     applyTarget{next: manager.Last().Index},
 		baseLost:   !message.Reaches(&snapshot, s.Base) && !message.Reaches(&o.Damaged, s.Base),
 		storesGaps: o.StoresGaps, ignoresLives: o.IgnoresLives,
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
 		// Compaction must keep the entries that follow any older snapshot on disk. Those snapshots' indexes are
 		// unknown, so assume the start of the log.
-		l.olderSnapshots = append(l.olderSnapshots, tail.First()-1)
+		l.olderSnapshots = append(l.olderSnapshots, manager.First()-1)
 	}
 	l.awaitResetToDamaged(start.Last)
 	committed := start.Last.Index
 	if l.mayHaveLostMarker(&s) {
 		committed = snapshot.Last.Index
 	}
-	l.box.Learn(max(committed, min(o.Kept, tail.Last().Index)))
+	l.box.Learn(max(committed, min(o.Kept, manager.Last().Index)))
 	l.recallLives(s.Configurations)
 	// A group gets a new life ID only after the entry that dropped its previous ID is committed. So if the log has both
 	// IDs, advance the commit index to that entry.

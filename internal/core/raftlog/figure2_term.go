@@ -7,21 +7,21 @@ import (
 // This file has the term and the vote (§5.1, §5.2).
 
 // HardState returns the current term and vote, durable or not.
-func (l *Log) HardState() raft.HardState { return l.tail.HardState() }
+func (l *Log) HardState() raft.HardState { return l.manager.HardState() }
 
 // Term returns Figure 2's currentTerm.
 func (l *Log) Term() raft.Term { return l.HardState().Term }
 
 // BeginTerm enters a later term.
 func (l *Log) BeginTerm(hard raft.HardState) {
-	l.tail.SetHardState(hard)
+	l.manager.SetHardState(hard)
 	l.termSeq = l.Seq()
 	// Only the committed entries are known to match the log of the new term's leader (§5.4).
 	l.verified = l.Commit()
 }
 
 // Vote stores this member's only vote of the current term.
-func (l *Log) Vote(id raft.PeerID) { l.tail.SetHardState(raft.HardState{Term: l.Term(), Vote: id}) }
+func (l *Log) Vote(id raft.PeerID) { l.manager.SetHardState(raft.HardState{Term: l.Term(), Vote: id}) }
 
 // VoteForLeader stores a vote for the leader of the current term. Until it is on disk, the term does not count as durable.
 func (l *Log) VoteForLeader(leader raft.PeerID) {

@@ -11,7 +11,7 @@ func (l *Log) Incarnation() uint64 { return l.HardState().Incarnation }
 
 // Renew gives this member's data directory another ID.
 func (l *Log) Renew(incarnation uint64) {
-	l.tail.SetIncarnation(incarnation)
+	l.manager.SetIncarnation(incarnation)
 	l.renewedSeq = l.Seq()
 }
 

@@ -5,4 +5,4 @@ import (
 )
 
 // SetLease stores how long this member must refuse votes after a restart. The core's lease_reads.go explains why.
-func (l *Log) SetLease(d time.Duration) { l.tail.SetLease(d) }
+func (l *Log) SetLease(d time.Duration) { l.manager.SetLease(d) }

@@ -66,6 +66,6 @@ func (l *Log) IsLost(conf *raft.Configuration) bool {
 // Relearn replaces the lost configuration at the start of the log.
 func (l *Log) Relearn(conf raft.Configuration) {
 	invariant.Check(l.baseLost, "only a lost configuration is replaced", uint64(conf.Index))
-	l.tail.SetConfiguration(conf)
+	l.manager.SetConfiguration(conf)
 	l.baseLost = false
 }

@@ -9,10 +9,10 @@ import (
 
 // Configuration returns the newest configuration, which is in effect whether or not it is committed. The result must not
 // be modified, and is valid until the entries change.
-func (l *Log) Configuration() *raft.Configuration { return l.tail.Configuration() }
+func (l *Log) Configuration() *raft.Configuration { return l.manager.Configuration() }
 
 // ConfigurationAt returns the configuration in effect at index i. The result must not be modified.
-func (l *Log) ConfigurationAt(i raft.Index) *raft.Configuration { return l.tail.ConfigurationAt(i) }
+func (l *Log) ConfigurationAt(i raft.Index) *raft.Configuration { return l.manager.ConfigurationAt(i) }
 
 // PreviousConfiguration returns the configuration before an uncommitted membership change. Without such a change, the
 // result has the current members.

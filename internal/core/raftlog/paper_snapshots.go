@@ -25,7 +25,7 @@ func (l *Log) SetSnapshot(meta raft.SnapshotMeta, keep int) {
 }
 
 // Compacted returns the last index for which the log depends on a snapshot.
-func (l *Log) Compacted() raft.Index { return l.tail.Compacted() }
+func (l *Log) Compacted() raft.Index { return l.manager.Compacted() }
 
 // LastCompacted returns the last entry for which the log depends on a snapshot.
 func (l *Log) LastCompacted() raft.LogID {
@@ -38,15 +38,15 @@ func (l *Log) LastCompacted() raft.LogID {
 func (l *Log) Compact(to raft.Index) {
 	invariant.Check(to <= l.applied, "only applied entries are compacted", uint64(to), uint64(l.applied))
 	invariant.Check(to <= l.Covered(), "only what a snapshot covers is compacted", uint64(to), uint64(l.Covered()))
-	l.tail.Compact(to)
+	l.manager.Compact(to)
 }
 
 // Trailing returns the index up to which the log can be compacted while it keeps about the given number of bytes before
 // entry i. It returns 0 if the log is too short.
-func (l *Log) Trailing(i raft.Index, bytes int64) raft.Index { return l.tail.Trailing(i, bytes) }
+func (l *Log) Trailing(i raft.Index, bytes int64) raft.Index { return l.manager.Trailing(i, bytes) }
 
 // BytesAfter returns the approximate size of the entries after i.
-func (l *Log) BytesAfter(i raft.Index) int64 { return l.tail.BytesAfter(i) }
+func (l *Log) BytesAfter(i raft.Index) int64 { return l.manager.BytesAfter(i) }
 
 // CompactableForOlder lowers the given compaction index, so that the log keeps the entries needed to recover from the
 // older snapshots. A positive trailingBytes limits those entries.
@@ -70,9 +70,9 @@ func (l *Log) Restore(now time.Duration, meta raft.SnapshotMeta) {
 		invariant.Check(last > l.Commit() || (last == l.Commit() && l.LacksState()), "no committed entry is ever removed",
 			uint64(last), uint64(l.Commit()))
 		invariant.Check(last >= l.verified, "no entry of this term's leader is removed", uint64(last), uint64(l.verified))
-		l.tail.Reset(meta)
+		l.manager.Reset(meta)
 	} else if l.SuppliesState(meta.Last) {
-		l.tail.SetConfiguration(meta.Configuration)
+		l.manager.SetConfiguration(meta.Configuration)
 	}
 	l.Verify(last)
 	l.CommitTo(last)

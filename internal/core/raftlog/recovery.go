@@ -9,17 +9,17 @@ import (
 // This file serves forced recoveries. The core's forced_recovery.go and surviving_writes.go explain them.
 
 // GiveUp stores that a forced recovery has excluded this member.
-func (l *Log) GiveUp() { l.tail.SetIncarnation(message.GivenUpIncarnation) }
+func (l *Log) GiveUp() { l.manager.SetIncarnation(message.GivenUpIncarnation) }
 
 // GivenUp reports whether this member has stopped for good, because a forced recovery excluded it.
 func (l *Log) GivenUp() bool { return l.Incarnation() == message.GivenUpIncarnation }
 
 // LastLed returns the last entry, not counting the forced recoveries at the end of the log that have found no leader. The
 // high term of such an entry says nothing about the entries before it.
-func (l *Log) LastLed() raft.LogID { return LastLed(l.tail) }
+func (l *Log) LastLed() raft.LogID { return LastLed(l.manager) }
 
 // LastLed is [Log.LastLed] for the log of a member that does not run.
-func LastLed(log *logmanager.Tail) raft.LogID {
+func LastLed(log *logmanager.LogManager) raft.LogID {
 	last := log.Last()
 	for {
 		conf := log.ConfigurationAt(last.Index)

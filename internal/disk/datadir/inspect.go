@@ -231,7 +231,7 @@ func (r *Report) load(d Dir, store logmanager.Store) error {
 		// be loaded for the report.
 		newest = raft.SnapshotMeta{Last: stored.Base}
 	}
-	tail, err := logmanager.NewTail(stored, newest, 0)
+	tail, err := logmanager.New(stored, newest, 0)
 	if err != nil {
 		r.LogError = err
 		return nil

@@ -83,7 +83,7 @@ type recovery struct {
 
 // plannedTail returns an in-memory preview of the log to which the recovery will append the new configuration. It reads
 // all entries to be copied from a witness, to detect corruption before anything is written.
-func (r *recovery) plannedTail(d Dir, store logmanager.Store) (*logmanager.Tail, error) {
+func (r *recovery) plannedTail(d Dir, store logmanager.Store) (*logmanager.LogManager, error) {
 	if r.witness == nil {
 		return d.tail(store)
 	}
@@ -174,7 +174,7 @@ func Covered(s snapshot.Store, id raft.PeerID) raft.Index {
 }
 
 // tail returns the in-memory log that the member would have after a start.
-func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
+func (d Dir) tail(store logmanager.Store) (tail *logmanager.LogManager, err error) {
 	stored, err := store.Load(d.Member.Group)
 	if err != nil {
 		return nil, err
@@ -199,13 +199,13 @@ func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 			return nil, err // the error may be transient, so don't fall back to an older snapshot
 		}
 	}
-	return logmanager.NewTail(stored, newest, 0)
+	return logmanager.New(stored, newest, 0)
 }
 
 // nextWrite returns the log write for a forced recovery: it raises the term and appends the new configuration. It is
 // the offline equivalent of [core.Core.ResetPeers].
 func nextWrite(
-	m transport.Member, tail *logmanager.Tail, next raft.Configuration,
+	m transport.Member, tail *logmanager.LogManager, next raft.Configuration,
 ) (w logmanager.Write, err error) {
 	term := tail.HardState().Term + 1 + raft.Term(rand.Uint64N(core.ResetSkip))
 	tail.SetHardState(raft.HardState{Term: term, Vote: m.ID})

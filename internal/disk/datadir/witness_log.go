@@ -29,7 +29,7 @@ const copyBytes = 4 << 20
 type witnessLog struct {
 	dir   Dir
 	store logmanager.Store
-	tail  *logmanager.Tail
+	tail  *logmanager.LogManager
 }
 
 // openWitnessLog opens the log in a witness's data directory for reading.
@@ -47,7 +47,7 @@ func openWitnessLog(d Dir) (_ *witnessLog, err error) {
 // lastShared returns the last index up to which the witness's log matches another log (§5.3). It fails if the logs
 // belong to different groups, have no entry in common, or the witness's log is less up to date. Forced recoveries at the
 // end of the other log don't count: they have found no leader, so the witness's entries may replace them.
-func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
+func (w *witnessLog) lastShared(other *logmanager.LogManager) (raft.Index, error) {
 	own, their := w.tail.Configuration(), other.Configuration()
 	led := raftlog.LastLed(other)
 	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
@@ -83,7 +83,7 @@ func (w *witnessLog) beforeFirst() raft.LogID {
 
 // appendTo replaces a member's entries after the given index with the witness's entries. It persists them in batches
 // through the callback. The log is valid after every batch, so an interrupted recovery can be repeated.
-func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store func(logmanager.Write) error) error {
+func (w *witnessLog) appendTo(tail *logmanager.LogManager, shared raft.Index, store func(logmanager.Write) error) error {
 	if term := w.tail.HardState().Term; tail.HardState().Term < term {
 		tail.SetHardState(raft.HardState{Term: term})
 	}
@@ -115,7 +115,7 @@ func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store fu
 
 // extend returns the log of the member in directory d, with the witness's newer entries appended. It calls write to
 // persist each batch of changes; a dry run passes a function that does nothing.
-func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager.Write) error) (*logmanager.Tail, error) {
+func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager.Write) error) (*logmanager.LogManager, error) {
 	if m := w.dir.Member; m.Cluster != d.Member.Cluster || m.Group != d.Member.Group {
 		return nil, fmt.Errorf("%w: %s belongs to group %s", raft.ErrWrongCluster, w.dir.Path, m.Group)
 	}
@@ -209,7 +209,7 @@ func checkContinues(witness Dir, meta raft.SnapshotMeta) error {
 		return err
 	}
 	empty := logmanager.Stored{HardState: raft.HardState{Term: meta.Last.Term}, Base: meta.Last, Last: meta.Last}
-	tail, err := logmanager.NewTail(empty, meta, 0)
+	tail, err := logmanager.New(empty, meta, 0)
 	if err == nil {
 		_, err = w.lastShared(tail)
 	}

@@ -15,7 +15,7 @@ import (
 func TestTrailing(t *testing.T) {
 	const slack = 2*256<<10 + 200<<10 // one step at each end, and an entry
 	rapid.Check(t, func(t *rapid.T) {
-		tail, err := logmanager.NewTail(logmanager.Stored{HardState: raft.HardState{Term: 1}},
+		manager, err := logmanager.New(logmanager.Stored{HardState: raft.HardState{Term: 1}},
 			raft.SnapshotMeta{}, 1<<30)
 		require.NoError(t, err)
 		sizes := []int{0} // by index
@@ -23,32 +23,32 @@ func TestTrailing(t *testing.T) {
 		var w logmanager.Write
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
-				e, _ := raft.MakeEntry(nil, 1, tail.Last().Index+1, raft.EntryCommand,
+				e, _ := raft.MakeEntry(nil, 1, manager.Last().Index+1, raft.EntryCommand,
 					make([]byte, rapid.IntRange(0, 200<<10).Draw(t, "bytes")))
-				require.NoError(t, tail.Append(e))
+				require.NoError(t, manager.Append(e))
 				sizes = append(sizes, e.FrameBytes())
-				tail.TakeWrite(&w)
-				tail.Written(w.Seq)
+				manager.TakeWrite(&w)
+				manager.Written(w.Seq)
 			},
 			"truncate": func(t *rapid.T) {
-				if tail.Last().Index == base {
+				if manager.Last().Index == base {
 					return
 				}
-				i := raft.Index(rapid.Uint64Range(uint64(base)+1, uint64(tail.Last().Index)).Draw(t, "i"))
-				tail.Truncate(i)
+				i := raft.Index(rapid.Uint64Range(uint64(base)+1, uint64(manager.Last().Index)).Draw(t, "i"))
+				manager.Truncate(i)
 				sizes = sizes[:i]
-				tail.TakeWrite(&w)
-				tail.Written(w.Seq)
+				manager.TakeWrite(&w)
+				manager.Written(w.Seq)
 			},
 			"compact": func(t *rapid.T) {
-				base = raft.Index(rapid.Uint64Range(uint64(base), uint64(tail.Last().Index)).Draw(t, "to"))
-				tail.Compact(base)
-				tail.TakeWrite(&w)
+				base = raft.Index(rapid.Uint64Range(uint64(base), uint64(manager.Last().Index)).Draw(t, "to"))
+				manager.Compact(base)
+				manager.TakeWrite(&w)
 			},
 			"": func(t *rapid.T) {
 				limit := rapid.Int64Range(0, 4<<20).Draw(t, "limit")
-				i := raft.Index(rapid.Uint64Range(uint64(base), uint64(tail.Last().Index)).Draw(t, "upto"))
-				at := tail.Trailing(i, limit)
+				i := raft.Index(rapid.Uint64Range(uint64(base), uint64(manager.Last().Index)).Draw(t, "upto"))
+				at := manager.Trailing(i, limit)
 				require.LessOrEqual(t, at, i)
 				size := int64(0)
 				for k := max(at, base) + 1; k <= i; k++ {
@@ -63,9 +63,9 @@ func TestTrailing(t *testing.T) {
 				for _, n := range sizes[i+1:] {
 					after += int64(n)
 				}
-				require.InDelta(t, after, tail.BytesAfter(i), slack)
+				require.InDelta(t, after, manager.BytesAfter(i), slack)
 				if after == 0 {
-					require.Zero(t, tail.BytesAfter(i))
+					require.Zero(t, manager.BytesAfter(i))
 				}
 			},
 		})

@@ -13,8 +13,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// tailLog is a log in its simplest form: all entries since the last reset in a slice.
-type tailLog struct {
+// managerLog is a log in its simplest form: all entries since the last reset in a slice.
+type managerLog struct {
 	floor   raft.LogID // the last reset
 	entries []raft.Entry
 	base    raft.Index         // entries up to here are compacted
@@ -22,29 +22,29 @@ type tailLog struct {
 	hard    raft.HardState
 }
 
-func (l *tailLog) last() raft.LogID { return l.id(l.floor.Index + raft.Index(len(l.entries))) }
+func (l *managerLog) last() raft.LogID { return l.id(l.floor.Index + raft.Index(len(l.entries))) }
 
-func (l *tailLog) id(i raft.Index) raft.LogID {
+func (l *managerLog) id(i raft.Index) raft.LogID {
 	if i == l.floor.Index {
 		return l.floor
 	}
 	return l.entry(i).ID()
 }
 
-func (l *tailLog) entry(i raft.Index) *raft.Entry { return &l.entries[i-l.floor.Index-1] }
+func (l *managerLog) entry(i raft.Index) *raft.Entry { return &l.entries[i-l.floor.Index-1] }
 
-func (l *tailLog) truncate(i raft.Index) {
+func (l *managerLog) truncate(i raft.Index) {
 	l.entries = slices.Clone(l.entries[:i-l.floor.Index-1])
 }
 
-func (l *tailLog) reset(s raft.SnapshotMeta) {
+func (l *managerLog) reset(s raft.SnapshotMeta) {
 	l.floor, l.entries, l.base, l.known = s.Last, nil, s.Last.Index, s.Configuration
 	if s.Last.Term > l.hard.Term {
 		l.hard = raft.HardState{Term: s.Last.Term}
 	}
 }
 
-func (l *tailLog) clone() *tailLog {
+func (l *managerLog) clone() *managerLog {
 	c := *l
 	c.entries = slices.Clone(l.entries)
 	return &c
@@ -52,7 +52,7 @@ func (l *tailLog) clone() *tailLog {
 
 // restarted returns the log with which a member continues that finds this log and the snapshot, and
 // whether that differs from this log.
-func (l *tailLog) restarted(s raft.SnapshotMeta) (c *tailLog, reset bool) {
+func (l *managerLog) restarted(s raft.SnapshotMeta) (c *managerLog, reset bool) {
 	c = l.clone()
 	c.known = s.Configuration
 	if term, ok := c.termAt(s.Last.Index); !ok || term != s.Last.Term {
@@ -63,7 +63,7 @@ func (l *tailLog) restarted(s raft.SnapshotMeta) (c *tailLog, reset bool) {
 }
 
 // termAt returns the term of an entry.
-func (l *tailLog) termAt(i raft.Index) (raft.Term, bool) {
+func (l *managerLog) termAt(i raft.Index) (raft.Term, bool) {
 	if i < l.base || i > l.last().Index {
 		return 0, false
 	}
@@ -71,7 +71,7 @@ func (l *tailLog) termAt(i raft.Index) (raft.Term, bool) {
 }
 
 // newestWithin scans the entries from the end.
-func (l *tailLog) newestWithin(i raft.Index, term raft.Term) raft.LogID {
+func (l *managerLog) newestWithin(i raft.Index, term raft.Term) raft.LogID {
 	for n := l.last().Index; n > l.base; n-- {
 		if id := l.id(n); n <= i && id.Term <= term {
 			return id
@@ -81,7 +81,7 @@ func (l *tailLog) newestWithin(i raft.Index, term raft.Term) raft.LogID {
 }
 
 // configurationAt scans the entries from the end, too.
-func (l *tailLog) configurationAt(t require.TestingT, i raft.Index) raft.Configuration {
+func (l *managerLog) configurationAt(t require.TestingT, i raft.Index) raft.Configuration {
 	for n := i; n > max(l.floor.Index, l.known.Index); n-- {
 		if e := l.entry(n); e.Kind == raft.EntryConfiguration {
 			c, err := raft.DecodeConfiguration(e.Index, e.Data)
@@ -93,7 +93,7 @@ func (l *tailLog) configurationAt(t require.TestingT, i raft.Index) raft.Configu
 }
 
 // agrees returns up to which index l and m are the same.
-func (l *tailLog) agrees(m *tailLog) raft.Index {
+func (l *managerLog) agrees(m *managerLog) raft.Index {
 	i := max(l.floor.Index, m.floor.Index)
 	if i > l.last().Index || i > m.last().Index || l.id(i) != m.id(i) {
 		return min(l.floor.Index, m.floor.Index)
@@ -109,7 +109,7 @@ func sameEntry(a, b raft.Entry) bool {
 }
 
 // write carries out a write, like a store.
-func (l *tailLog) write(t require.TestingT, w logmanager.Write) {
+func (l *managerLog) write(t require.TestingT, w logmanager.Write) {
 	if w.HardState != nil {
 		l.hard = *w.HardState
 	}
@@ -133,7 +133,7 @@ func (l *tailLog) write(t require.TestingT, w logmanager.Write) {
 	l.base = max(l.base, w.Compact)
 }
 
-func (l *tailLog) stored() logmanager.Stored {
+func (l *managerLog) stored() logmanager.Stored {
 	s := logmanager.Stored{HardState: l.hard, Base: l.id(l.base), Last: l.last()}
 	for _, e := range l.entries[l.base-l.floor.Index:] {
 		if n := len(s.Runs); n == 0 || s.Runs[n-1].Term != e.Term {
@@ -146,12 +146,12 @@ func (l *tailLog) stored() logmanager.Stored {
 	return s
 }
 
-// tailWorld is a Tail, the log that it must be equal to, and a disk that finishes writes at random
+// managerWorld is a LogManager, the log that it must be equal to, and a disk that finishes writes at random
 // times.
-type tailWorld struct {
-	tail *logmanager.Tail
-	log  *tailLog // what the tail must be equal to
-	disk *tailLog // what a crash would leave, at least
+type managerWorld struct {
+	manager *logmanager.LogManager
+	log     *managerLog // what the LogManager must be equal to
+	disk    *managerLog // what a crash would leave, at least
 
 	snapshot raft.SnapshotMeta // the newest one, durable
 
@@ -161,34 +161,34 @@ type tailWorld struct {
 	pending      []logmanager.Write // taken, and not on disk
 	onDisk       uint64             // the last write on the disk
 	reported     uint64             // by Written
-	promises     []tailPromise
+	promises     []managerPromise
 	handed       []shared
 	made         int // entries, so that no two are the same
 }
 
-// tailPromise says that the log up to agrees and the hard state will be durable with write seq.
-type tailPromise struct {
+// managerPromise says that the log up to agrees and the hard state will be durable with write seq.
+type managerPromise struct {
 	seq    uint64
 	agrees raft.Index // lowered by truncations
 	hard   raft.HardState
 }
 
-// shared is a slice that the tail has returned, and a copy of its content.
+// shared is a slice that the LogManager has returned, and a copy of its content.
 type shared struct{ slice, was []raft.Entry }
 
 const tailCache = 300
 
-func (w *tailWorld) open(t *rapid.T) {
+func (w *managerWorld) open(t *rapid.T) {
 	var err error
-	w.tail, err = logmanager.NewTail(w.disk.stored(), w.snapshot, w.cache)
+	w.manager, err = logmanager.New(w.disk.stored(), w.snapshot, w.cache)
 	require.NoError(t, err)
 	w.log, w.pendingWrite = w.disk.restarted(w.snapshot)
 	w.seq, w.onDisk, w.reported = 0, 0, 0
 	w.pending, w.promises = nil, nil
-	require.Equal(t, w.log.last().Index, w.tail.Durable())
+	require.Equal(t, w.log.last().Index, w.manager.Durable())
 }
 
-func (w *tailWorld) make(t *rapid.T, n int) (list []raft.Entry) {
+func (w *managerWorld) make(t *rapid.T, n int) (list []raft.Entry) {
 	last := w.log.last()
 	for i := range n {
 		term := raft.Term(rapid.Uint64Range(uint64(last.Term), uint64(w.log.hard.Term)).Draw(t, "term"))
@@ -209,22 +209,22 @@ func (w *tailWorld) make(t *rapid.T, n int) (list []raft.Entry) {
 	return list
 }
 
-func (w *tailWorld) remember(t *rapid.T, s []raft.Entry) {
+func (w *managerWorld) remember(t *rapid.T, s []raft.Entry) {
 	require.Equal(t, len(s), cap(s), "who appends to it must not write into the log")
 	w.handed = append(w.handed, shared{s, slices.Clone(s)})
 }
 
-func (w *tailWorld) promise() {
-	p := tailPromise{w.tail.Seq(), w.log.last().Index, w.log.hard}
+func (w *managerWorld) promise() {
+	p := managerPromise{w.manager.Seq(), w.log.last().Index, w.log.hard}
 	w.promises = append(w.promises, p)
 }
 
-func (w *tailWorld) append(t *rapid.T) {
+func (w *managerWorld) append(t *rapid.T) {
 	if w.log.hard.Term == 0 {
 		w.setHardState(t)
 	}
 	list := w.make(t, rapid.IntRange(1, 5).Draw(t, "entries"))
-	require.NoError(t, w.tail.Append(list...))
+	require.NoError(t, w.manager.Append(list...))
 	w.log.entries = append(w.log.entries, list...)
 	w.pendingWrite = true
 	w.promise()
@@ -232,23 +232,23 @@ func (w *tailWorld) append(t *rapid.T) {
 
 // appendBroken appends a configuration that can't be decoded. It and all entries after it are
 // rejected.
-func (w *tailWorld) appendBroken(t *rapid.T) {
+func (w *managerWorld) appendBroken(t *rapid.T) {
 	list := w.make(t, rapid.IntRange(1, 3).Draw(t, "entries"))
 	n := rapid.IntRange(0, len(list)-1).Draw(t, "broken")
 	list[n].Kind, list[n].Data = raft.EntryConfiguration, []byte("nonsense")
-	require.Error(t, w.tail.Append(list...))
+	require.Error(t, w.manager.Append(list...))
 	w.log.entries = append(w.log.entries, list[:n]...)
 	w.pendingWrite = w.pendingWrite || n > 0
 }
 
-func (w *tailWorld) truncate(t *rapid.T) {
+func (w *managerWorld) truncate(t *rapid.T) {
 	// Entries that a snapshot covers are committed.
 	covered, last := max(w.log.base, w.snapshot.Last.Index), w.log.last().Index
 	if covered >= last {
 		return
 	}
 	i := drawIndex(t, "from", covered+1, last)
-	w.tail.Truncate(i)
+	w.manager.Truncate(i)
 	w.log.truncate(i)
 	w.pendingWrite = true // or was: what was not written yet has been pendingWrite before
 	for n := range w.promises {
@@ -257,7 +257,7 @@ func (w *tailWorld) truncate(t *rapid.T) {
 	w.promise()
 }
 
-func (w *tailWorld) setHardState(t *rapid.T) {
+func (w *managerWorld) setHardState(t *rapid.T) {
 	h := &w.log.hard
 	if h.Vote == "" && h.Term > 0 && rapid.Bool().Draw(t, "vote") {
 		h.Vote = "v"
@@ -267,16 +267,16 @@ func (w *tailWorld) setHardState(t *rapid.T) {
 			h.Vote = "me"
 		}
 	}
-	w.tail.SetHardState(*h)
+	w.manager.SetHardState(*h)
 	w.pendingWrite = true
 	w.promise()
 }
 
-func (w *tailWorld) take(t *rapid.T) {
+func (w *managerWorld) take(t *rapid.T) {
 	var one logmanager.Write
-	before := w.tail.Seq()
-	require.Equal(t, w.pendingWrite, w.tail.TakeWrite(&one))
-	require.Equal(t, before, w.tail.Seq(), "what was promised rests on the write that was taken")
+	before := w.manager.Seq()
+	require.Equal(t, w.pendingWrite, w.manager.TakeWrite(&one))
+	require.Equal(t, before, w.manager.Seq(), "what was promised rests on the write that was taken")
 	if !w.pendingWrite {
 		return
 	}
@@ -288,7 +288,7 @@ func (w *tailWorld) take(t *rapid.T) {
 }
 
 // sync makes the disk finish the next write.
-func (w *tailWorld) sync(t require.TestingT) {
+func (w *managerWorld) sync(t require.TestingT) {
 	if len(w.pending) == 0 {
 		return
 	}
@@ -297,25 +297,25 @@ func (w *tailWorld) sync(t require.TestingT) {
 	w.pending = w.pending[1:]
 }
 
-func (w *tailWorld) written(t *rapid.T) {
+func (w *managerWorld) written(t *rapid.T) {
 	if w.onDisk == w.reported {
 		return
 	}
 	w.reported = rapid.Uint64Range(w.reported+1, w.onDisk).Draw(t, "seq")
-	w.tail.Written(w.reported)
+	w.manager.Written(w.reported)
 }
 
-func (w *tailWorld) release(t *rapid.T) {
+func (w *managerWorld) release(t *rapid.T) {
 	keep := raft.Index(rapid.Uint64Range(0, uint64(w.log.last().Index)+2).Draw(t, "keep"))
-	if before := w.tail.FirstInMemory(); rapid.Bool().Draw(t, "evict") {
-		w.tail.Evict(keep)
-		require.Equal(t, max(before, min(keep, w.tail.Durable())+1), w.tail.FirstInMemory())
+	if before := w.manager.FirstInMemory(); rapid.Bool().Draw(t, "evict") {
+		w.manager.Evict(keep)
+		require.Equal(t, max(before, min(keep, w.manager.Durable())+1), w.manager.FirstInMemory())
 		return
 	}
-	w.tail.Release(keep)
-	first, bytes := w.tail.FirstInMemory(), w.tail.CachedBytes()
+	w.manager.Release(keep)
+	first, bytes := w.manager.FirstInMemory(), w.manager.CachedBytes()
 	if bytes > w.cache { // there must be a reason to keep the oldest one
-		needed := first > w.tail.Durable()
+		needed := first > w.manager.Durable()
 		wanted := first > keep && bytes <= 2*w.cache
 		unwritten := w.pendingWrite && first > w.disk.agrees(w.log)
 		require.True(t, needed || wanted || unwritten, "%d bytes, first is %d", bytes, first)
@@ -323,20 +323,20 @@ func (w *tailWorld) release(t *rapid.T) {
 }
 
 // save takes a snapshot of durable entries.
-func (w *tailWorld) save(t *rapid.T) {
-	low, high := max(w.snapshot.Last.Index, w.log.base), w.tail.Durable()
+func (w *managerWorld) save(t *rapid.T) {
+	low, high := max(w.snapshot.Last.Index, w.log.base), w.manager.Durable()
 	if low >= high {
 		return
 	}
 	i := drawIndex(t, "cut", low+1, high)
 	w.snapshot = raft.SnapshotMeta{
-		Last: w.log.id(i), Configuration: w.tail.ConfigurationAt(i).Clone(),
+		Last: w.log.id(i), Configuration: w.manager.ConfigurationAt(i).Clone(),
 	}
 }
 
 // install publishes a leader's snapshot and, unless the machine crashes first, resets the log to
 // it. The log may have some of its entries, all of them, or others in their place.
-func (w *tailWorld) install(t *rapid.T) {
+func (w *managerWorld) install(t *rapid.T) {
 	low := max(w.snapshot.Last.Index, w.log.base)
 	id := raft.LogID{Index: drawIndex(t, "index", low+1, w.log.last().Index+5)}
 	from := max(w.snapshot.Last.Term, w.log.id(w.log.base).Term, 1)
@@ -353,7 +353,7 @@ func (w *tailWorld) install(t *rapid.T) {
 		w.reopen(t)
 		return
 	}
-	w.tail.Reset(w.snapshot)
+	w.manager.Reset(w.snapshot)
 	w.log.reset(w.snapshot)
 	w.pendingWrite = true
 	for n := range w.promises {
@@ -362,23 +362,23 @@ func (w *tailWorld) install(t *rapid.T) {
 	w.promise()
 }
 
-func (w *tailWorld) compact(t *rapid.T) {
-	to := drawIndex(t, "to", 0, min(w.snapshot.Last.Index, w.tail.Durable()))
-	w.tail.Compact(to)
+func (w *managerWorld) compact(t *rapid.T) {
+	to := drawIndex(t, "to", 0, min(w.snapshot.Last.Index, w.manager.Durable()))
+	w.manager.Compact(to)
 	if to > w.log.base {
 		w.log.base, w.pendingWrite = to, true
 		w.promise()
 	}
 }
 
-func (w *tailWorld) read(t *rapid.T) {
+func (w *managerWorld) read(t *rapid.T) {
 	last := w.log.last().Index
 	lo := raft.Index(rapid.Uint64Range(0, uint64(last)+2).Draw(t, "lo"))
 	hi := raft.Index(rapid.Uint64Range(0, uint64(last)+2).Draw(t, "hi"))
 	most := rapid.IntRange(0, 600).Draw(t, "most")
-	got := w.tail.Entries(lo, hi, most)
+	got := w.manager.Entries(lo, hi, most)
 	hi = min(hi, last)
-	if lo < w.tail.FirstInMemory() || lo > hi {
+	if lo < w.manager.FirstInMemory() || lo > hi {
 		require.Empty(t, got)
 		return
 	}
@@ -397,14 +397,14 @@ func (w *tailWorld) read(t *rapid.T) {
 }
 
 // restart continues with what is on disk.
-func (w *tailWorld) restart(t *rapid.T) {
+func (w *managerWorld) restart(t *rapid.T) {
 	crashed, _ := w.disk.restarted(w.snapshot)
-	require.LessOrEqual(t, w.tail.Durable(), crashed.agrees(w.log))
+	require.LessOrEqual(t, w.manager.Durable(), crashed.agrees(w.log))
 	w.reopen(t)
 }
 
 // reopen opens what is on disk, which may include writes in flight.
-func (w *tailWorld) reopen(t *rapid.T) {
+func (w *managerWorld) reopen(t *rapid.T) {
 	for range rapid.IntRange(0, len(w.pending)).Draw(t, "survive") {
 		w.sync(t)
 	}
@@ -413,30 +413,30 @@ func (w *tailWorld) reopen(t *rapid.T) {
 	w.open(t)
 }
 
-func (w *tailWorld) check(t *rapid.T) {
-	l, tail := w.log, w.tail
-	require.Equal(t, l.last(), tail.Last())
-	require.Equal(t, l.base+1, tail.First())
-	require.Equal(t, l.hard, tail.HardState())
-	require.Equal(t, l.configurationAt(t, l.last().Index), *tail.Configuration())
+func (w *managerWorld) check(t *rapid.T) {
+	l, manager := w.log, w.manager
+	require.Equal(t, l.last(), manager.Last())
+	require.Equal(t, l.base+1, manager.First())
+	require.Equal(t, l.hard, manager.HardState())
+	require.Equal(t, l.configurationAt(t, l.last().Index), *manager.Configuration())
 	for i := max(l.base, l.known.Index); i <= l.last().Index; i++ {
-		require.Equal(t, l.configurationAt(t, i), *tail.ConfigurationAt(i), "at index %d", i)
+		require.Equal(t, l.configurationAt(t, i), *manager.ConfigurationAt(i), "at index %d", i)
 	}
 	for i := raft.Index(0); i <= l.last().Index+2; i++ {
 		want, ok := l.termAt(i)
-		got, has := tail.TermAt(i)
+		got, has := manager.TermAt(i)
 		require.Equal(t, ok, has, "index %d", i)
 		require.Equal(t, want, got, "index %d", i)
 		for term := raft.Term(0); term <= l.last().Term+1; term++ {
-			require.Equal(t, l.newestWithin(i, term), tail.NewestWithin(i, term), "%d/%d", term, i)
+			require.Equal(t, l.newestWithin(i, term), manager.NewestWithin(i, term), "%d/%d", term, i)
 		}
 	}
 	bytes := 0
-	for i := tail.FirstInMemory(); i <= l.last().Index; i++ {
+	for i := manager.FirstInMemory(); i <= l.last().Index; i++ {
 		bytes += l.entry(i).FrameBytes()
 	}
-	require.Equal(t, bytes, tail.CachedBytes())
-	require.LessOrEqual(t, tail.FirstInMemory(), tail.Durable()+1, "what is not durable is in memory")
+	require.Equal(t, bytes, manager.CachedBytes())
+	require.LessOrEqual(t, manager.FirstInMemory(), manager.Durable()+1, "what is not durable is in memory")
 	w.checkDurable(t)
 	for _, h := range w.handed {
 		for i := range h.slice {
@@ -447,19 +447,19 @@ func (w *tailWorld) check(t *rapid.T) {
 
 // checkDurable checks the write-number rule: whenever the machine crashes, and whatever writes in
 // flight reach the disk, the log is there up to Durable, and so is every promise that was made.
-func (w *tailWorld) checkDurable(t *rapid.T) {
-	tail := w.tail
-	require.Equal(t, w.reported, tail.WrittenSeq())
+func (w *managerWorld) checkDurable(t *rapid.T) {
+	manager := w.manager
+	require.Equal(t, w.reported, manager.WrittenSeq())
 	disk := w.disk.clone()
-	var crashed *tailLog
+	var crashed *managerLog
 	for i := -1; i < len(w.pending); i++ {
 		if i >= 0 {
 			disk.write(t, w.pending[i])
 		}
 		crashed, _ = disk.restarted(w.snapshot)
-		require.LessOrEqual(t, tail.Durable(), crashed.agrees(w.log), "after %d writes more", i+1)
+		require.LessOrEqual(t, manager.Durable(), crashed.agrees(w.log), "after %d writes more", i+1)
 		for _, p := range w.promises {
-			if p.seq <= tail.WrittenSeq() {
+			if p.seq <= manager.WrittenSeq() {
 				require.LessOrEqual(t, p.agrees, crashed.agrees(w.log))
 				require.LessOrEqual(t, p.hard.Term, crashed.hard.Term)
 				if p.hard.Term == crashed.hard.Term && p.hard.Vote != "" {
@@ -469,8 +469,8 @@ func (w *tailWorld) checkDurable(t *rapid.T) {
 		}
 	}
 	for _, p := range w.promises {
-		if p.seq <= tail.WrittenSeq() {
-			require.GreaterOrEqual(t, tail.Durable(), p.agrees, "durable is known to be")
+		if p.seq <= manager.WrittenSeq() {
+			require.GreaterOrEqual(t, manager.Durable(), p.agrees, "durable is known to be")
 		}
 	}
 	if !w.pendingWrite {
@@ -480,11 +480,11 @@ func (w *tailWorld) checkDurable(t *rapid.T) {
 	}
 }
 
-func TestTailEqualsModel(t *testing.T) {
+func TestLogManagerEqualsModel(t *testing.T) {
 	slow.Test(t)
 	rapid.Check(t, func(t *rapid.T) {
-		w := &tailWorld{
-			disk:  &tailLog{},
+		w := &managerWorld{
+			disk:  &managerLog{},
 			cache: rapid.SampledFrom([]int{0, tailCache, 1 << 20}).Draw(t, "cache"),
 		}
 		w.open(t)

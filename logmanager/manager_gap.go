@@ -11,26 +11,26 @@ import (
 
 // Compacted returns the last entry for which the log depends on a snapshot. That is the entry before First, unless the
 // log begins with a gap (see [raft.Configuration].SkipTo). It is then the entry before the gap.
-func (t *Tail) Compacted() raft.Index {
-	if marker := t.ConfigurationAt(t.base.Index); marker.SkipTo == t.base && t.base.Index > 0 {
+func (m *LogManager) Compacted() raft.Index {
+	if marker := m.ConfigurationAt(m.base.Index); marker.SkipTo == m.base && m.base.Index > 0 {
 		return marker.Index
 	}
-	return t.base.Index
+	return m.base.Index
 }
 
 // Skip replaces all entries after a durable snapshot by the gap that the snapshot's last entry announces in
-// [raft.Configuration].SkipTo. [Tail.Truncate] can remove the gap again, which requires a [RewindingStore].
-func (t *Tail) Skip(snapshot raft.SnapshotMeta) {
+// [raft.Configuration].SkipTo. [LogManager.Truncate] can remove the gap again, which requires a [RewindingStore].
+func (m *LogManager) Skip(snapshot raft.SnapshotMeta) {
 	marker, end := snapshot.Last, snapshot.Configuration.SkipTo
 	invariant.Check(marker.Index == snapshot.Configuration.Index && marker.Term == end.Term && marker.Index < end.Index,
 		"a gap follows its marker", uint64(marker.Index), uint64(end.Index))
-	t.Reset(raft.SnapshotMeta{Last: end, Configuration: snapshot.Configuration})
-	t.lowerDurable(marker.Index)
+	m.Reset(raft.SnapshotMeta{Last: end, Configuration: snapshot.Configuration})
+	m.lowerDurable(marker.Index)
 }
 
 // removeGap makes the log end with the marker of its gap.
-func (t *Tail) removeGap() {
-	marker := *t.ConfigurationAt(t.base.Index)
-	t.base.Index, t.rewind = marker.Index, true
-	t.Reset(raft.SnapshotMeta{Last: t.base, Configuration: marker})
+func (m *LogManager) removeGap() {
+	marker := *m.ConfigurationAt(m.base.Index)
+	m.base.Index, m.rewind = marker.Index, true
+	m.Reset(raft.SnapshotMeta{Last: m.base, Configuration: marker})
 }

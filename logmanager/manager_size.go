@@ -53,8 +53,8 @@ func (s *sizeIndex) compact(i raft.Index) {
 
 // Trailing returns the index up to which the log can be compacted while keeping about the given number of bytes, or
 // more, before entry i. It returns 0 if the log is too short.
-func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
-	marks := t.sizes.marks
+func (m *LogManager) Trailing(i raft.Index, bytes int64) raft.Index {
+	marks := m.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index > i })
 	if n == 0 {
 		return 0
@@ -68,11 +68,11 @@ func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 }
 
 // BytesAfter returns the approximate size of the entries after i, or 0 if there are none.
-func (t *Tail) BytesAfter(i raft.Index) int64 {
-	marks := t.sizes.marks
+func (m *LogManager) BytesAfter(i raft.Index) int64 {
+	marks := m.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index >= i })
-	if n < len(marks) && i < t.last.Index {
-		return t.sizes.total - marks[n].Total
+	if n < len(marks) && i < m.last.Index {
+		return m.sizes.total - marks[n].Total
 	}
 	return 0
 }

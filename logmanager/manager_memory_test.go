@@ -15,17 +15,17 @@ import (
 // and released afterwards must not stay in memory until the array is full.
 func TestReleasedEntriesAreFreed(t *testing.T) {
 	const cache, large = 64 << 10, 1 << 10
-	tail, err := logmanager.NewTail(logmanager.Stored{HardState: raft.HardState{Term: 1}},
+	manager, err := logmanager.New(logmanager.Stored{HardState: raft.HardState{Term: 1}},
 		raft.SnapshotMeta{}, cache)
 	require.NoError(t, err)
 	pass := func(bytes int) weak.Pointer[byte] {
 		data := make([]byte, bytes)
-		e, _ := raft.MakeEntry(nil, 1, tail.Last().Index+1, raft.EntryCommand, data)
-		require.NoError(t, tail.Append(e))
+		e, _ := raft.MakeEntry(nil, 1, manager.Last().Index+1, raft.EntryCommand, data)
+		require.NoError(t, manager.Append(e))
 		var w logmanager.Write
-		require.True(t, tail.TakeWrite(&w))
-		tail.Written(w.Seq)
-		tail.Release(tail.Last().Index)
+		require.True(t, manager.TakeWrite(&w))
+		manager.Written(w.Seq)
+		manager.Release(manager.Last().Index)
 		return weak.Make(&e.Data[0])
 	}
 	for range 10_000 {
@@ -48,5 +48,5 @@ func TestReleasedEntriesAreFreed(t *testing.T) {
 		require.Positive(t, alive, "the cache")
 		require.LessOrEqual(t, alive*large, 2*cache+large, "bytes in memory after %d entries", n+1)
 	}
-	require.LessOrEqual(t, tail.CachedBytes(), cache)
+	require.LessOrEqual(t, manager.CachedBytes(), cache)
 }

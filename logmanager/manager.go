@@ -9,12 +9,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Tail is the in-memory view of one member's log that the protocol uses (§5.3). It has all terms and configurations,
+// LogManager is the in-memory view of one member's log that the protocol uses (§5.3). It has all terms and configurations,
 // the newest entries, and the index up to which the log is durable. It does no I/O, but collects changes into a
 // [Write]. The caller gets that from TakeWrite, passes it to a store, and calls Written when it is durable.
 //
-// Only one goroutine uses a Tail. The entries that it returns are shared, and never change.
-type Tail struct {
+// Only one goroutine uses a LogManager. The entries that it returns are shared, and never change.
+type LogManager struct {
 	base raft.LogID // the entry before the log's first entry
 	last raft.LogID
 	runs runs
@@ -55,18 +55,18 @@ type inflightWrite struct {
 	agreesUpTo raft.Index
 }
 
-// NewTail returns the Tail for a stored log and the newest snapshot, which is zero if there is no snapshot. The Tail
+// New returns the LogManager for a stored log and the newest snapshot, which is zero if there is no snapshot. The LogManager
 // caches up to cacheBytes of the newest entries, and all entries that are not durable yet.
 //
 // If the log does not contain the snapshot's last entry, the member crashed after it published the snapshot and
-// before it reset the log. NewTail then resets the log.
-func NewTail(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*Tail, error) {
-	t := &Tail{
+// before it reset the log. New then resets the log.
+func New(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*LogManager, error) {
+	m := &LogManager{
 		base: s.Base, last: s.Last, hard: s.HardState, durable: s.Last.Index,
 		runs: append(runs{}, s.Runs...), cacheBytes: cacheBytes, seq: 1, firstNew: s.Last.Index + 1,
 		sizes: newSizeIndex(s.Sizes),
 	}
-	if err := t.runs.validate(s.Base, s.Last); err != nil {
+	if err := m.runs.validate(s.Base, s.Last); err != nil {
 		return nil, err
 	}
 	if s.HardState.Term < s.Last.Term {
@@ -79,30 +79,30 @@ func NewTail(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*Tail, error
 			raft.ErrCorrupt, s.Base.Index, snapshot.Last.Index)
 	}
 	if snapshot.Last.Index > 0 {
-		t.configurations = append(t.configurations, snapshot.Configuration.Clone())
+		m.configurations = append(m.configurations, snapshot.Configuration.Clone())
 	}
-	if term, ok := t.TermAt(snapshot.Last.Index); !ok || term != snapshot.Last.Term {
-		t.Reset(snapshot)
-		return t, nil
+	if term, ok := m.TermAt(snapshot.Last.Index); !ok || term != snapshot.Last.Term {
+		m.Reset(snapshot)
+		return m, nil
 	}
 	for i := range s.Configurations {
 		if e := &s.Configurations[i]; e.Index > snapshot.Configuration.Index || snapshot.Last.Index == 0 {
-			if err := t.addConfiguration(e); err != nil {
+			if err := m.addConfiguration(e); err != nil {
 				return nil, fmt.Errorf("%w: %w", raft.ErrCorrupt, err)
 			}
 		}
 	}
-	return t, nil
+	return m, nil
 }
 
 // addConfiguration adds a configuration entry that was loaded from the store. It fails if the log does not contain the
 // entry. That guards against a faulty store that still returns a truncated configuration, which must never take effect
 // again.
-func (t *Tail) addConfiguration(e *raft.Entry) error {
-	if term, ok := t.TermAt(e.Index); !ok || e.Index == t.base.Index || term != e.Term {
+func (m *LogManager) addConfiguration(e *raft.Entry) error {
+	if term, ok := m.TermAt(e.Index); !ok || e.Index == m.base.Index || term != e.Term {
 		return fmt.Errorf("configuration %v is not in the log", e.ID())
 	}
-	if n := len(t.configurations); n > 0 && t.configurations[n-1].Index >= e.Index {
+	if n := len(m.configurations); n > 0 && m.configurations[n-1].Index >= e.Index {
 		return fmt.Errorf("configurations out of order at index %d", e.Index)
 	}
 	if e.Kind != raft.EntryConfiguration {
@@ -112,160 +112,162 @@ func (t *Tail) addConfiguration(e *raft.Entry) error {
 	if err != nil {
 		return err
 	}
-	t.configurations = append(t.configurations, c)
+	m.configurations = append(m.configurations, c)
 	return nil
 }
 
 // Last returns the id of the last entry.
-func (t *Tail) Last() raft.LogID { return t.last }
+func (m *LogManager) Last() raft.LogID { return m.last }
 
 // First returns the index of the first entry or, if the log is empty, of the next entry to be appended.
-func (t *Tail) First() raft.Index { return t.base.Index + 1 }
+func (m *LogManager) First() raft.Index { return m.base.Index + 1 }
 
 // Durable returns the index up to which the current log is durable.
-func (t *Tail) Durable() raft.Index { return t.durable }
+func (m *LogManager) Durable() raft.Index { return m.durable }
 
 // HardState returns the current term and vote, durable or not.
-func (t *Tail) HardState() raft.HardState { return t.hard }
+func (m *LogManager) HardState() raft.HardState { return m.hard }
 
 // Configuration returns the newest configuration in the log, which is in effect whether or not it is committed (§6). If
 // there is none, it returns the zero configuration, and the member waits to be added. The caller must not change the
 // result. The pointer is valid until the next Append or Truncate.
-func (t *Tail) Configuration() *raft.Configuration {
-	if n := len(t.configurations); n > 0 {
-		return &t.configurations[n-1]
+func (m *LogManager) Configuration() *raft.Configuration {
+	if n := len(m.configurations); n > 0 {
+		return &m.configurations[n-1]
 	}
-	return &t.empty
+	return &m.empty
 }
 
-// TermAt returns the term of the entry at i, from [Tail.Compacted] on. It returns false if i is outside the log.
-func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
+// TermAt returns the term of the entry at i, from [LogManager.Compacted] on. It returns false if i is outside the log.
+func (m *LogManager) TermAt(i raft.Index) (raft.Term, bool) {
 	switch {
-	case i == t.last.Index:
-		return t.last.Term, true
-	case i == t.base.Index, i < t.base.Index && i >= t.Compacted():
-		return t.base.Term, true
-	case i < t.base.Index || i > t.last.Index:
+	case i == m.last.Index:
+		return m.last.Term, true
+	case i == m.base.Index, i < m.base.Index && i >= m.Compacted():
+		return m.base.Term, true
+	case i < m.base.Index || i > m.last.Index:
 		return 0, false
 	}
-	return t.runs.termAt(i), true
+	return m.runs.termAt(i), true
 }
 
 // NewestWithin returns the newest entry with Index <= i and Term <= term. When a peer reports that term at index i,
 // this entry is the next candidate for a match between the two logs. The search thus skips whole terms (§5.3, last
 // paragraph).
-func (t *Tail) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
-	i = min(i, t.last.Index)
-	if i < t.base.Index {
-		return raft.LogID{Term: t.base.Term, Index: t.Compacted()}
+func (m *LogManager) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
+	i = min(i, m.last.Index)
+	if i < m.base.Index {
+		return raft.LogID{Term: m.base.Term, Index: m.Compacted()}
 	}
-	if i == t.base.Index {
-		return t.base
+	if i == m.base.Index {
+		return m.base
 	}
-	for n := len(t.runs) - 1; n >= 0; n-- {
-		run := t.runs[n]
+	for n := len(m.runs) - 1; n >= 0; n-- {
+		run := m.runs[n]
 		if run.First <= i && run.Term <= term {
 			return raft.LogID{Term: run.Term, Index: i}
 		}
 		i = min(i, run.First-1)
 	}
-	return t.base
+	return m.base
 }
 
 // Append adds entries to the log and to the next write. It retains their data.
-func (t *Tail) Append(entries ...raft.Entry) error {
-	if len(entries) > cap(t.entries)-len(t.entries) {
-		t.reallocate(len(entries))
+func (m *LogManager) Append(entries ...raft.Entry) error {
+	if len(entries) > cap(m.entries)-len(m.entries) {
+		m.reallocate(len(entries))
 	}
 	for i := range entries {
 		e := &entries[i]
-		invariant.Check(e.Index == t.last.Index+1, "an appended entry follows the last one",
-			uint64(e.Index), uint64(t.last.Index))
-		invariant.Check(e.Term >= t.last.Term, "terms in the log never decrease",
-			uint64(e.Term), uint64(t.last.Term))
+		invariant.Check(e.Index == m.last.Index+1, "an appended entry follows the last one",
+			uint64(e.Index), uint64(m.last.Index))
+		invariant.Check(e.Term >= m.last.Term, "terms in the log never decrease",
+			uint64(e.Term), uint64(m.last.Term))
 		if e.Kind == raft.EntryConfiguration {
 			c, err := raft.DecodeConfiguration(e.Index, e.Data)
 			if err != nil {
 				return err
 			}
-			t.configurations = append(t.configurations, c)
+			m.configurations = append(m.configurations, c)
 		}
-		t.entries = append(t.entries, *e)
-		t.bytes += e.FrameBytes()
-		t.sizes.add(e)
-		t.runs = t.runs.extend(e.Index, e.Term)
-		t.last = e.ID()
-		t.pending = true
+		m.entries = append(m.entries, *e)
+		m.bytes += e.FrameBytes()
+		m.sizes.add(e)
+		m.runs = m.runs.extend(e.Index, e.Term)
+		m.last = e.ID()
+		m.pending = true
 	}
 	return nil
 }
 
 // reallocate moves the cached entries to a new array, with capacity for twice their number plus the given number. The
 // slack avoids frequent reallocations as entries are appended at the back and dropped at the front.
-func (t *Tail) reallocate(more int) {
-	t.entries = append(make([]raft.Entry, 0, 2*len(t.entries)+more), t.entries...)
-	t.released = 0
+func (m *LogManager) reallocate(more int) {
+	m.entries = append(make([]raft.Entry, 0, 2*len(m.entries)+more), m.entries...)
+	m.released = 0
 }
 
 // Truncate removes the entry at i and all later entries, and records the truncation in the next write. A gap can only be
 // removed as a whole.
-func (t *Tail) Truncate(i raft.Index) {
-	if i <= t.base.Index && i == t.Compacted()+1 {
-		t.removeGap()
+func (m *LogManager) Truncate(i raft.Index) {
+	if i <= m.base.Index && i == m.Compacted()+1 {
+		m.removeGap()
 		return
 	}
-	invariant.Check(i > t.base.Index && i <= t.last.Index,
+	invariant.Check(i > m.base.Index && i <= m.last.Index,
 		"a truncation removes existing entries",
-		uint64(i), uint64(t.base.Index), uint64(t.last.Index))
-	first := t.FirstInMemory()
+		uint64(i), uint64(m.base.Index), uint64(m.last.Index))
+	first := m.FirstInMemory()
 	if i > first {
-		kept := t.entries[:i-first]
-		for _, e := range t.entries[i-first:] {
-			t.bytes -= e.FrameBytes()
+		kept := m.entries[:i-first]
+		for _, e := range m.entries[i-first:] {
+			m.bytes -= e.FrameBytes()
 		}
 		// Copy to a new array, because writes and messages in flight share the old one.
-		t.entries = append(make([]raft.Entry, 0, cap(kept)), kept...)
+		m.entries = append(make([]raft.Entry, 0, cap(kept)), kept...)
 	} else {
-		t.entries, t.bytes = nil, 0
+		m.entries, m.bytes = nil, 0
 	}
-	t.released = 0
-	t.runs = t.runs.truncate(i)
-	t.sizes.truncate(i)
-	t.last = raft.LogID{Term: t.base.Term, Index: i - 1}
-	if i-1 > t.base.Index {
-		t.last.Term = t.runs[len(t.runs)-1].Term
+	m.released = 0
+	m.runs = m.runs.truncate(i)
+	m.sizes.truncate(i)
+	m.last = raft.LogID{Term: m.base.Term, Index: i - 1}
+	if i-1 > m.base.Index {
+		m.last.Term = m.runs[len(m.runs)-1].Term
 	}
-	for n := len(t.configurations); n > 0 && t.configurations[n-1].Index >= i; n-- {
-		t.configurations = t.configurations[:n-1]
+	for n := len(m.configurations); n > 0 && m.configurations[n-1].Index >= i; n-- {
+		m.configurations = m.configurations[:n-1]
 	}
-	t.lowerDurable(i - 1)
-	if i < t.firstNew {
-		t.truncate, t.firstNew, t.pending = i, i, true
+	m.lowerDurable(i - 1)
+	if i < m.firstNew {
+		m.truncate, m.firstNew, m.pending = i, i, true
 	}
 }
 
 // lowerDurable records that no entry after i is durable, even when the writes in flight complete.
-func (t *Tail) lowerDurable(i raft.Index) {
-	t.durable = min(t.durable, i)
-	for m := range t.inflight {
-		t.inflight[m].agreesUpTo = min(t.inflight[m].agreesUpTo, i)
+func (m *LogManager) lowerDurable(i raft.Index) {
+	m.durable = min(m.durable, i)
+	for n := range m.inflight {
+		m.inflight[n].agreesUpTo = min(m.inflight[n].agreesUpTo, i)
 	}
 }
 
 // SetHardState sets the term and the vote, and adds them to the next write. It ignores h.Incarnation; use
 // SetIncarnation to change that field.
-func (t *Tail) SetHardState(h raft.HardState) {
-	h.Incarnation = t.hard.Incarnation
-	invariant.Check(h.Term > t.hard.Term || (h.Term == t.hard.Term && t.hard.Vote == ""),
-		"the term never decreases, and there is one vote in a term", uint64(h.Term), uint64(t.hard.Term))
-	t.hard, t.hardChanged, t.pending = h, true, true
+func (m *LogManager) SetHardState(h raft.HardState) {
+	h.Incarnation = m.hard.Incarnation
+	invariant.Check(h.Term > m.hard.Term || (h.Term == m.hard.Term && m.hard.Vote == ""),
+		"the term never decreases, and there is one vote in a term", uint64(h.Term), uint64(m.hard.Term))
+	m.hard, m.hardChanged, m.pending = h, true, true
 }
 
 // SetIncarnation sets the ID of this member's log (see [raft.Incarnation]) in the hard state, and adds it to the next
 // write.
-func (t *Tail) SetIncarnation(n uint64) {
-	t.hard.Incarnation, t.hardChanged, t.pending = n, true, true
+func (m *LogManager) SetIncarnation(n uint64) {
+	m.hard.Incarnation, m.hardChanged, m.pending = n, true, true
 }
 
 // SetLease sets the lease duration in the hard state, and adds it to the next write.
-func (t *Tail) SetLease(d time.Duration) { t.hard.Lease, t.hardChanged, t.pending = d, true, true }
+func (m *LogManager) SetLease(d time.Duration) {
+	m.hard.Lease, m.hardChanged, m.pending = d, true, true
+}

@@ -38,39 +38,39 @@ func storedSnapshot() raft.SnapshotMeta {
 	}
 }
 
-func TestNewTail(t *testing.T) {
+func TestNew(t *testing.T) {
 	s := storedLog()
-	tail, err := logmanager.NewTail(s, storedSnapshot(), 0)
+	manager, err := logmanager.New(s, storedSnapshot(), 0)
 	require.NoError(t, err)
-	require.Equal(t, s.Last, tail.Last())
-	require.Equal(t, raft.Index(4), tail.First())
-	require.Equal(t, raft.Index(9), tail.Durable())
-	require.Equal(t, raft.Index(10), tail.FirstInMemory())
-	require.Equal(t, s.HardState, tail.HardState())
-	require.True(t, tail.Configuration().IsVoter("b"))
-	require.Equal(t, raft.Index(7), tail.Configuration().Index)
-	require.Equal(t, tail.Seq(), tail.WrittenSeq(), "nothing to wait for")
-	require.Nil(t, tail.Entries(9, 9, 1000), "on disk only")
+	require.Equal(t, s.Last, manager.Last())
+	require.Equal(t, raft.Index(4), manager.First())
+	require.Equal(t, raft.Index(9), manager.Durable())
+	require.Equal(t, raft.Index(10), manager.FirstInMemory())
+	require.Equal(t, s.HardState, manager.HardState())
+	require.True(t, manager.Configuration().IsVoter("b"))
+	require.Equal(t, raft.Index(7), manager.Configuration().Index)
+	require.Equal(t, manager.Seq(), manager.WrittenSeq(), "nothing to wait for")
+	require.Nil(t, manager.Entries(9, 9, 1000), "on disk only")
 
-	tail.Truncate(7)
-	require.True(t, tail.Configuration().IsVoter("a"), "the one before is in force again")
-	tail.Truncate(4)
-	require.True(t, tail.Configuration().IsVoter("s"), "the snapshot's")
-	require.Equal(t, s.Base, tail.Last())
+	manager.Truncate(7)
+	require.True(t, manager.Configuration().IsVoter("a"), "the one before is in force again")
+	manager.Truncate(4)
+	require.True(t, manager.Configuration().IsVoter("s"), "the snapshot's")
+	require.Equal(t, s.Base, manager.Last())
 	require.Equal(t, storedLog(), s, "the input is left alone")
 }
 
-func TestNewTailOfNothing(t *testing.T) {
-	tail, err := logmanager.NewTail(logmanager.Stored{}, raft.SnapshotMeta{}, 0)
+func TestNewOfNothing(t *testing.T) {
+	manager, err := logmanager.New(logmanager.Stored{}, raft.SnapshotMeta{}, 0)
 	require.NoError(t, err)
-	require.Zero(t, tail.Last())
-	require.Equal(t, raft.Index(1), tail.First())
-	require.Equal(t, raft.Configuration{}, *tail.Configuration())
+	require.Zero(t, manager.Last())
+	require.Equal(t, raft.Index(1), manager.First())
+	require.Equal(t, raft.Configuration{}, *manager.Configuration())
 	var w logmanager.Write
-	require.False(t, tail.TakeWrite(&w))
+	require.False(t, manager.TakeWrite(&w))
 }
 
-func TestNewTailRejects(t *testing.T) {
+func TestNewRejects(t *testing.T) {
 	type stored = logmanager.Stored
 	for name, spoil := range map[string]func(*stored){
 		"ends before its base": func(s *stored) { s.Last = raft.LogID{Term: 1, Index: 2} },
@@ -98,7 +98,7 @@ func TestNewTailRejects(t *testing.T) {
 	} {
 		s := storedLog()
 		spoil(&s)
-		_, err := logmanager.NewTail(s, storedSnapshot(), 0)
+		_, err := logmanager.New(s, storedSnapshot(), 0)
 		require.ErrorIs(t, err, raft.ErrCorrupt, name)
 	}
 }
@@ -106,56 +106,56 @@ func TestNewTailRejects(t *testing.T) {
 // TestTruncatedWriteDoesNotMakeReplacementsDurable is the write-number rule in its simplest form: if entries are
 // truncated while their write is in flight, that write does not make their replacements durable.
 func TestTruncatedWriteDoesNotMakeReplacementsDurable(t *testing.T) {
-	tail, err := logmanager.NewTail(logmanager.Stored{HardState: raft.HardState{Term: 2}},
+	manager, err := logmanager.New(logmanager.Stored{HardState: raft.HardState{Term: 2}},
 		raft.SnapshotMeta{}, 0)
 	require.NoError(t, err)
 	put := func(term raft.Term, index raft.Index) {
 		e, _ := raft.MakeEntry(nil, term, index, raft.EntryCommand, nil)
-		require.NoError(t, tail.Append(e))
+		require.NoError(t, manager.Append(e))
 	}
 	put(1, 1)
 	put(1, 2)
 	put(1, 3)
 	var first, second logmanager.Write
-	require.True(t, tail.TakeWrite(&first))
-	tail.Truncate(2)
+	require.True(t, manager.TakeWrite(&first))
+	manager.Truncate(2)
 	put(2, 2)
 	put(2, 3)
-	require.True(t, tail.TakeWrite(&second))
-	tail.Written(first.Seq)
-	require.Equal(t, raft.Index(1), tail.Durable(), "entries 2 and 3 on disk were replaced")
-	tail.Written(second.Seq)
-	require.Equal(t, raft.Index(3), tail.Durable())
+	require.True(t, manager.TakeWrite(&second))
+	manager.Written(first.Seq)
+	require.Equal(t, raft.Index(1), manager.Durable(), "entries 2 and 3 on disk were replaced")
+	manager.Written(second.Seq)
+	require.Equal(t, raft.Index(3), manager.Durable())
 	require.Equal(t, raft.Index(2), second.Truncate)
 }
 
-// TestNewTailOnSnapshot: the log continues after the snapshot if it has its last entry. It is reset
+// TestNewOnSnapshot: the log continues after the snapshot if it has its last entry. It is reset
 // if it ends before or differs, and rejected if it begins after the snapshot.
-func TestNewTailOnSnapshot(t *testing.T) {
+func TestNewOnSnapshot(t *testing.T) {
 	at := func(term raft.Term, index raft.Index) raft.SnapshotMeta {
 		m := storedSnapshot()
 		m.Last = raft.LogID{Term: term, Index: index}
 		return m
 	}
 	for _, m := range []raft.SnapshotMeta{at(1, 3), at(2, 5), at(5, 9)} {
-		tail, err := logmanager.NewTail(storedLog(), m, 0)
+		manager, err := logmanager.New(storedLog(), m, 0)
 		require.NoError(t, err)
-		require.Equal(t, raft.LogID{Term: 5, Index: 9}, tail.Last())
-		require.False(t, tail.TakeWrite(new(logmanager.Write)))
+		require.Equal(t, raft.LogID{Term: 5, Index: 9}, manager.Last())
+		require.False(t, manager.TakeWrite(new(logmanager.Write)))
 	}
 	for _, m := range []raft.SnapshotMeta{at(3, 5), at(5, 10), at(7, 100)} {
-		tail, err := logmanager.NewTail(storedLog(), m, 0)
+		manager, err := logmanager.New(storedLog(), m, 0)
 		require.NoError(t, err)
-		require.Equal(t, m.Last, tail.Last())
-		require.Equal(t, m.Last.Index+1, tail.First())
-		require.Equal(t, m.Configuration, *tail.Configuration())
-		require.Equal(t, max(6, m.Last.Term), tail.HardState().Term)
+		require.Equal(t, m.Last, manager.Last())
+		require.Equal(t, m.Last.Index+1, manager.First())
+		require.Equal(t, m.Configuration, *manager.Configuration())
+		require.Equal(t, max(6, m.Last.Term), manager.HardState().Term)
 		var w logmanager.Write
-		require.True(t, tail.TakeWrite(&w))
+		require.True(t, manager.TakeWrite(&w))
 		require.Equal(t, m.Last, w.Reset)
 	}
 	for _, m := range []raft.SnapshotMeta{{}, at(1, 2)} {
-		_, err := logmanager.NewTail(storedLog(), m, 0)
+		_, err := logmanager.New(storedLog(), m, 0)
 		require.ErrorIs(t, err, raft.ErrCorrupt)
 	}
 }
