@@ -14,7 +14,7 @@
 // its state. Creating, deleting and repairing groups needs a majority of the directory group's voters. Commands and
 // queries need only a majority of their own group.
 //
-// A cluster has at most 256 processes and 100,000 groups. https://github.com/jraft-go/jraft/blob/main/docs/SHARDING.md is
+// A cluster has at most 256 processes and 100,000 groups. https://github.com/jraft-go/jraft/blob/main/docs/cluster/GUIDE.md is
 // the guide, and
-// https://github.com/jraft-go/jraft/blob/main/docs/CLUSTER_OPERATIONS.md says how to operate one.
+// https://github.com/jraft-go/jraft/blob/main/docs/cluster/OPERATE.md says how to operate one.
 package cluster

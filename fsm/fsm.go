@@ -1,6 +1,6 @@
 // Package fsm has the interfaces between a member and the state machine that the group replicates.
 // Implement them to apply commands as bytes, to a state in memory, in files or in a database;
-// https://github.com/jraft-go/jraft/blob/main/docs/library/PLAIN_STATE_MACHINES.md is the guide. Package typed implements
+// https://github.com/jraft-go/jraft/blob/main/docs/library/STATE_MACHINE.md is the guide. Package typed implements
 // them for any Go type.
 //
 // Implement [StateMachine] and its [Saver]; for a small state, [Bytes] is all that you need. The

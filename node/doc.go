@@ -1,7 +1,7 @@
 // Package node runs a member of a Raft group. It is the entry point of the Raft library.
 //
 // A program that uses packages typed and service is given a running [*Node]; see
-// https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md.
+// https://github.com/jraft-go/jraft/blob/main/docs/service/TUTORIAL.md.
 // It needs only the options of a read, such as [Mode] and [MaxStale], and [Options] for tuning.
 //
 // # Starting a member
@@ -29,7 +29,7 @@
 //
 // Most calls return a [*raft.Error]. [raft.OutcomeOf] says whether the call may have had an effect,
 // and so whether it is safe to retry; [raft.LeaderOf] names the leader, if that is another member.
-// https://github.com/jraft-go/jraft/blob/main/docs/ERRORS.md explains each error.
+// https://github.com/jraft-go/jraft/blob/main/docs/reference/ERRORS.md explains each error.
 //
 // A command of a session is applied once, however often it is sent. [Node.NewSession] begins one:
 // [Session.Apply] retries for callers in this process, and [Once] lets clients of a service retry.
@@ -46,7 +46,7 @@
 //
 // Package cluster runs many groups, and places and repairs them. It is built on [NewHost], which
 // runs the members of thousands of groups in one process, on one log. [Host.Start] takes the place
-// of [Start], and returns the same kind of [Node]. See https://github.com/jraft-go/jraft/blob/main/docs/library/HOSTS.md.
+// of [Start], and returns the same kind of [Node]. See https://github.com/jraft-go/jraft/blob/main/docs/cluster/HOSTS.md.
 //
 // # Failures
 //

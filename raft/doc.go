@@ -8,7 +8,7 @@
 //
 // A failed call returns an [*Error]. [OutcomeOf] says whether the command may have been applied, and so
 // whether it may be retried. errors.Is finds the cause, such as [ErrNoLeader], [ErrBusy] or [ErrKeyReused].
-// https://github.com/jraft-go/jraft/blob/main/docs/ERRORS.md says what to do about each cause.
+// https://github.com/jraft-go/jraft/blob/main/docs/reference/ERRORS.md says what to do about each cause.
 //
 // # Types
 //

@@ -12,7 +12,7 @@
 //		})
 //	})
 //
-// Without flags that is a group of one on loopback. https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md takes it to
+// Without flags that is a group of one on loopback. https://github.com/jraft-go/jraft/blob/main/docs/service/TUTORIAL.md takes it to
 // three machines,
 // and [Flags] lists the settings. [RunCluster] runs the same application with many groups, such as
 // one for each tenant.
@@ -30,5 +30,5 @@
 // [RunMachine] runs a plain [fsm.StateMachine]. A program with its own main, or with a [node.Host],
 // can use each part without the others: [Flags], [Config.ListenRaft] for the transport,
 // [Config.ListenHTTP] for probes, admin routes and graceful shutdown, and [Reply] for errors.
-// See https://github.com/jraft-go/jraft/blob/main/docs/library/SERVER_AND_CLIENT.md.
+// See https://github.com/jraft-go/jraft/blob/main/docs/service/SERVER_AND_CLIENT.md.
 package service

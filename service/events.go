@@ -31,7 +31,7 @@ import (
 //
 // A browser's EventSource exposes neither the HTTP status nor an id without data. Browsers should therefore pass the
 // parameter "cursors=true". The stream then sends a "cursor" event instead of each id without data, and an "expired"
-// event if it can't resume from the cursor. https://github.com/jraft-go/jraft/blob/main/docs/TIMERS_AND_FEEDS.md has an
+// event if it can't resume from the cursor. https://github.com/jraft-go/jraft/blob/main/docs/service/TIMERS_AND_FEEDS.md has an
 // example script.
 func Events[T any](
 	w http.ResponseWriter, r *http.Request, feed *typed.FeedOf[T], to typed.Target, prefix string,

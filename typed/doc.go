@@ -14,7 +14,7 @@
 //	)
 //
 // Give the app to service.Run, or for many groups to service.RunCluster;
-// https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md shows
+// https://github.com/jraft-go/jraft/blob/main/docs/service/TUTORIAL.md shows
 // how. Then call any member:
 //
 //	job, err := enqueue.Do(ctx, n, "payload", typed.Key(idempotencyKey))
@@ -59,7 +59,7 @@
 // So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
 // unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, node.Node.Health has a warning
 // that names the field. A command that leaves a time in a zone outside a Map is refused like one that panics.
-// https://github.com/jraft-go/jraft/blob/main/docs/STATE_MACHINES.md has
+// https://github.com/jraft-go/jraft/blob/main/docs/service/TYPED_STATE.md has
 // the details.
 //
 // # Changing a released application
@@ -67,6 +67,6 @@
 // Fields may be added and reordered. A zero field is not encoded, so a new field does not affect members on the earlier
 // release until it is set. Set it only in new commands, and give those the option [Since]. Don't remove old commands or
 // change their behavior, because existing logs contain them. A member that encounters an unknown command or field stops
-// with [raft.ErrFormat], and continues once it is upgraded. https://github.com/jraft-go/jraft/blob/main/docs/VERSIONS.md has
+// with [raft.ErrFormat], and continues once it is upgraded. https://github.com/jraft-go/jraft/blob/main/docs/service/CHANGE_YOUR_PROGRAM.md has
 // all the rules.
 package typed

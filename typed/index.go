@@ -71,7 +71,7 @@ func Index[I, S any, K mapKey, V any](
 //
 // If the option replaces a check in a command, keep that check until every member has a later snapshot, because no index
 // refuses an entry in a replay. An empty member begins with the leader's snapshot, with the exceptions in
-// https://github.com/jraft-go/jraft/blob/main/docs/VERSIONS.md#delete-an-old-command.
+// https://github.com/jraft-go/jraft/blob/main/docs/service/CHANGE_YOUR_PROGRAM.md#delete-an-old-command.
 //
 // In unit tests, use [Call].
 func Unique() Option {

@@ -90,7 +90,7 @@ var (
 
 // readme:end
 
-// TestChangeOfAStoredType follows the steps in docs/VERSIONS.md.
+// TestChangeOfAStoredType follows the steps in docs/service/CHANGE_YOUR_PROGRAM.md.
 func TestChangeOfAStoredType(t *testing.T) {
 	first := typed.New[firstPrices]()
 	set := typed.Command(first, "set", func(p *firstPrices, _ raft.Entry, price euroPrice) (none, error) {

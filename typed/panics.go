@@ -56,7 +56,7 @@ func (r *runner) logPanic(command *method, cmd, arg []byte, p *trialPanic) {
 	}
 	if unlogged, ok := command.panics.admit(time.Now()); ok {
 		r.logger().Error("typed: a command has panicked on trial, and was refused; see "+
-			"docs/STATE_MACHINES.md#fix-a-command-that-panics",
+			"docs/service/TYPED_STATE.md#fix-a-command-that-panics",
 			"command", command.name, "panic", p.value, "unlogged", unlogged, "stack", string(p.stack))
 		// The argument is a client's data, which few of those who read a process's log may see.
 		r.logger().Debug("typed: the argument of the command that has panicked", "command", command.name,

@@ -32,7 +32,7 @@ func (d *drill) saveCopyBackScript() {
 	if _, err := exec.LookPath("python3"); err != nil {
 		d.Skip("the procedure needs python3")
 	}
-	page, err := os.ReadFile("../../docs/UNDO.md")
+	page, err := os.ReadFile("../../docs/service/POINT_IN_TIME_RECOVERY.md")
 	require.NoError(d, err)
 	script := regexp.MustCompile("(?s)```python\n(.*?)```").FindSubmatch(page)
 	require.NotNil(d, script)

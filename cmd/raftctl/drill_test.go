@@ -83,8 +83,8 @@ func sections(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
 	for _, page := range []string{
-		"PRODUCTION", "SECURITY", "OPERATIONS", "BACKUPS", "UNDO", "RUNBOOK", "AUTOPILOT", "TYPED",
-		"SERVICE", "WITNESSES", "library/EMBEDDING", "library/HOSTS",
+		"operate/DEPLOY", "SECURITY", "operate/ROUTINE_TASKS", "BACKUPS", "service/POINT_IN_TIME_RECOVERY",
+		"RUNBOOK", "operate/AUTOPILOT", "service/TYPED", "operate/SERVICE", "operate/WITNESSES", "library/EMBEDDING", "cluster/HOSTS",
 	} {
 		text, err := os.ReadFile("../../docs/" + page + ".md")
 		require.NoError(t, err)

@@ -403,7 +403,7 @@ var (
 )
 
 var permissions = []permission{
-	// OPERATIONS, MEMBERSHIP and EMBEDDING.
+	// ROUTINE_TASKS, MEMBERSHIP and EMBEDDING.
 	{name: "delete all first members and leave Peers", layer: onNodes, isSample: true, use: (*fleet).replaceAll},
 	{name: "delete all first members of a strict group", layer: onNodes, use: func(f *fleet) {
 		f.configure(func(s *settings) { s.Strict = true })
@@ -528,7 +528,7 @@ var permissions = []permission{
 		f.addEmptyN2AndN3()
 	}},
 
-	// BACKUPS, RETENTION and PLAIN_STATE_MACHINES.
+	// BACKUPS, ERASE_DATA and STATE_MACHINE.
 	{name: "import and leave Peers", layer: onNodes, use: func(f *fleet) {
 		f.wipe(f.ids()...)
 		f.importOldest("n1", "n4", "n5")

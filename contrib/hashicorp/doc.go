@@ -15,5 +15,5 @@
 // [Raft.Node] returns the underlying member, which adds commands on followers, linearizable reads, and the web page
 // and API of package admin.
 //
-// https://github.com/jraft-go/jraft/blob/main/docs/FROM_HASHICORP.md has the steps, and lists what behaves differently.
+// https://github.com/jraft-go/jraft/blob/main/docs/migrate/FROM_HASHICORP.md has the steps, and lists what behaves differently.
 package raft

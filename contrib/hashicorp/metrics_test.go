@@ -61,7 +61,7 @@ func TestSameMetrics(t *testing.T) {
 		require.True(t, same, key)
 		names = append(names, strings.Fields(key.(string))[2])
 	}
-	guide := string(read(t, "../../docs/FROM_HASHICORP.md"))
+	guide := string(read(t, "../../docs/migrate/FROM_HASHICORP.md"))
 	_, listed, _ := strings.Cut(guide, "| emitted |")
 	listed, _, _ = strings.Cut(listed, "\n")
 	require.ElementsMatch(t, names, strings.FieldsFunc(listed, func(r rune) bool {

@@ -161,7 +161,7 @@ func TestOpeningTakesFewSyncs(t *testing.T) {
 	})
 }
 
-// TestIdleStoresCostLittle holds the stores to the figures in docs/DISK.md.
+// TestIdleStoresCostLittle holds the stores to the figures in docs/service/STATE_ON_DISK.md.
 func TestIdleStoresCostLittle(t *testing.T) {
 	slow.Test(t)
 	measure := func() (heap, descriptors, goroutines int) {

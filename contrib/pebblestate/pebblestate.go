@@ -4,7 +4,7 @@
 //	config.Node.State = pebblestate.New(pebblestate.Cache(256 << 20))
 //
 // The files are a [Pebble] database below the member's directory. Each member chooses for itself, so a service moves to
-// disk, and back, by a rolling restart. See https://github.com/jraft-go/jraft/blob/main/docs/DISK.md.
+// disk, and back, by a rolling restart. See https://github.com/jraft-go/jraft/blob/main/docs/service/STATE_ON_DISK.md.
 //
 // No fault of the disk ends the process. While the disk is full, reads go on and writes wait. Without file descriptors,
 // both wait, for up to five minutes. Any other fault stops the member. If that fault was in a read, the next start

@@ -25,7 +25,7 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/METRICS.md")
+var update = flag.Bool("update", false, "write the tables of docs/reference/METRICS.md")
 
 // description matches the text of a prometheus.Desc, which has no other way to read it.
 var description = regexp.MustCompile(`fqName: "(\w+)", help: (".*?"), .*variableLabels: \{(.*)\}\}$`)
@@ -51,7 +51,7 @@ func tableRows(t *testing.T, c prometheus.Collector) map[string]string {
 
 // The tables in the manual are generated from the collectors.
 func TestTablesOfTheManual(t *testing.T) {
-	const page = "../../docs/METRICS.md"
+	const page = "../../docs/reference/METRICS.md"
 	text, err := os.ReadFile(page)
 	if os.IsNotExist(err) {
 		t.Skip("the manual is not part of this module")

@@ -1,5 +1,5 @@
 // Coord is a small coordination service: keys with revisions and compare-and-swap, leases and locks that expire, a
-// watch that resumes, and a webhook. docs/TIMERS_AND_FEEDS.md explains the features that it uses.
+// watch that resumes, and a webhook. docs/service/TIMERS_AND_FEEDS.md explains the features that it uses.
 //
 //	go run ./examples/coord
 //	curl -N 'localhost:8080/watch?prefix=locks/' &

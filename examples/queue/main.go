@@ -1,4 +1,4 @@
-// Queue is a replicated job queue with an HTTP API. docs/TUTORIAL.md explains it.
+// Queue is a replicated job queue with an HTTP API. docs/service/TUTORIAL.md explains it.
 package main
 
 import (

@@ -16,7 +16,7 @@ import (
 
 const module = "github.com/jraft-go/jraft"
 
-// TestTutorial follows docs/TUTORIAL.md with real processes and mutual TLS. It builds the program
+// TestTutorial follows docs/service/TUTORIAL.md with real processes and mutual TLS. It builds the program
 // here, and checks that the page shows this very code.
 func TestTutorial(t *testing.T) {
 	slow.Test(t)
@@ -77,7 +77,7 @@ $ curl -s https://10.0.0.3:8080/jobs
 ` + "```"
 
 func readTutorial(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/TUTORIAL.md")
+	page, err := os.ReadFile("../../docs/service/TUTORIAL.md")
 	require.NoError(t, err)
 	require.Len(t, sourcesOf(withUnixLines(page)), 2)
 	return withUnixLines(page)

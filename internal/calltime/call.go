@@ -19,7 +19,7 @@ import (
 // Phase is a part of a call. A call skips some phases, and passes through the others in the order of the constants.
 type Phase uint8
 
-// The phases. docs/FINDINGS.md explains them to users, so their names don't change.
+// The phases. docs/reference/HEALTH_REPORT.md explains them to users, so their names don't change.
 const (
 	Leader  Phase = iota // waiting for a leader, including the attempts that failed meanwhile
 	Busy                 // waiting until the group has room for the command

@@ -64,7 +64,7 @@ const (
 	// acknowledging entries after its log files were deleted.
 	checkPause = time.Second
 	// purgeCheck is how often the writer asks the store to erase the entries of removed groups. purgePause is the
-	// minimum time between two erasures, because each may copy the whole log. See docs/SHARDING.md.
+	// minimum time between two erasures, because each may copy the whole log. See docs/cluster/GUIDE.md.
 	purgeCheck = time.Minute
 	purgePause = 14 * time.Minute
 )

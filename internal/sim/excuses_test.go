@@ -27,7 +27,7 @@ func TestExcusesAreDocumented(t *testing.T) {
 		text, _, _ = strings.Cut(text, "\n## ")
 		return text
 	}
-	limits := section("ASSUMPTIONS.md", "Limits that can lose data") + read("LIMITS.md") + section("CLUSTER_REFERENCE.md", "Limits")
+	limits := section("GUARANTEES.md", "Limits that can lose data") + read("LIMITS.md") + section("cluster/CLUSTER_REFERENCE.md", "Limits")
 	var titles, names []string
 	for _, limit := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`).FindAllStringSubmatch(limits, -1) {
 		titles = append(titles, limit[1])
@@ -35,7 +35,7 @@ func TestExcusesAreDocumented(t *testing.T) {
 	for e := range checkers.Excuses {
 		names = append(names, e.String())
 	}
-	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the limits in docs/ASSUMPTIONS.md, docs/LIMITS.md and docs/CLUSTER_REFERENCE.md")
+	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the limits in docs/GUARANTEES.md, docs/LIMITS.md and docs/cluster/CLUSTER_REFERENCE.md")
 }
 
 // An excuse that no checker needs any longer leaves the list.

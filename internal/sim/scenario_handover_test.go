@@ -32,7 +32,7 @@ func handoverSeeds(t *testing.T, n int, script func(*slowRun)) {
 }
 
 // trueClockSeeds is handoverSeeds for a script that demands a handover, or a return, within a time. Members compare
-// durations that different clocks have measured, so docs/ASSUMPTIONS.md promises those times only for true clocks.
+// durations that different clocks have measured, so docs/GUARANTEES.md promises those times only for true clocks.
 func trueClockSeeds(t *testing.T, n int, script func(*slowRun)) {
 	slownessSeeds(t, max(sample(n), 2), func(seed uint64) Config {
 		cfg := handoverConfig(seed, script)

@@ -21,7 +21,7 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// This file follows the recipe "Change a stored type" of docs/VERSIONS.md to its end, with the default limits of the log.
+// This file follows the recipe "Change a stored type" of docs/service/CHANGE_YOUR_PROGRAM.md to its end, with the default limits of the log.
 
 // pricesVariable tells the test binary to be the given release of the price list: 1, 2 or 3.
 const pricesVariable = "JRAFT_TEST_PRICES"

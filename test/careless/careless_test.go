@@ -63,7 +63,7 @@ func TestCareless(t *testing.T) {
 			for _, kind := range slices.Sorted(maps.Keys(r.Alarms)) {
 				if e := excuseFor(name, kind); e != nil {
 					verdict = "excused"
-					t.Logf("%s, but ASSUMPTIONS says: %s", kind, e.quote)
+					t.Logf("%s, but GUARANTEES says: %s", kind, e.quote)
 				} else {
 					t.Errorf("%s: %s", kind, r.Alarms[kind])
 				}

@@ -19,7 +19,7 @@ type excuse struct {
 	// cells is a regular expression for whole names of cells.
 	cells  string
 	alarms []table.Alarm
-	// quote is the sentence of docs/ASSUMPTIONS.md that tells users of the limit.
+	// quote is the sentence of docs/GUARANTEES.md that tells users of the limit.
 	quote string
 }
 
@@ -51,7 +51,7 @@ func excuseFor(cell string, kind table.Alarm) *excuse {
 }
 
 func TestExcusesQuoteTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/ASSUMPTIONS.md")
+	page, err := os.ReadFile("../../docs/GUARANTEES.md")
 	require.NoError(t, err)
 	text, cells := strings.Join(strings.Fields(string(page)), " "), slices.Collect(maps.Keys(allCells()))
 	for _, e := range excuses {

@@ -120,7 +120,7 @@ func (f *fleet) verify() {
 	}
 }
 
-// restart is a step of a rolling restart, as docs/OPERATIONS.md describes it.
+// restart is a step of a rolling restart, as docs/operate/ROUTINE_TASKS.md describes it.
 func (f *fleet) restart(h *process, v version) {
 	f.t.Logf("%v restarts as %s", h, v.name)
 	operate(h.version, f.hosts, "members", "--check")

@@ -53,7 +53,10 @@ func newRelease(t *testing.T, name string) *release {
 	}
 	require.Equal(t, os.Getenv("K")+"/kubeconfig", os.Getenv("KUBECONFIG"), "kube.sh sets these")
 	var manual []byte
-	for _, page := range []string{"HELM", "HELM_TROUBLESHOOTING", "HELM_UNDO", "BACKUPS", "CLUSTER_BACKUPS", "UNDO", "INSPECT"} {
+	for _, page := range []string{
+		"operate/KUBERNETES", "operate/HELM_TROUBLESHOOTING", "operate/HELM_UNDO", "BACKUPS", "cluster/CLUSTER_BACKUPS",
+		"service/POINT_IN_TIME_RECOVERY", "service/INSPECT",
+	} {
 		text, err := os.ReadFile("docs/" + page + ".md")
 		require.NoError(t, err)
 		manual = append(manual, text...)

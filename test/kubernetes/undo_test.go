@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These are the times in the examples of docs/UNDO.md.
+// These are the times in the examples of docs/service/POINT_IN_TIME_RECOVERY.md.
 const (
 	exampleFrom   = "2026-01-05T15:20:00Z"
 	exampleBefore = "2026-01-05T15:30:00Z"

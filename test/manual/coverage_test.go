@@ -41,7 +41,7 @@ func TestEveryOrdinaryCallIsNamed(t *testing.T) {
 
 // A program whose admin.WithAuthorize lists routes takes them from this page, and package placement ignores some refusals.
 func TestEveryRouteOfPlacementIsListed(t *testing.T) {
-	page, err := os.ReadFile("../../docs/library/HOSTS.md")
+	page, err := os.ReadFile("../../docs/cluster/HOSTS.md")
 	require.NoError(t, err)
 	source, err := os.ReadFile("../../admin/placement.go")
 	require.NoError(t, err)
@@ -49,6 +49,6 @@ func TestEveryRouteOfPlacementIsListed(t *testing.T) {
 	require.NotEmpty(t, routes)
 	for _, route := range routes {
 		listed := strings.Contains(string(page), "`"+route[1]+"`")
-		assert.True(t, listed, "docs/library/HOSTS.md lacks the route %s", route[1])
+		assert.True(t, listed, "docs/cluster/HOSTS.md lacks the route %s", route[1])
 	}
 }

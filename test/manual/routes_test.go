@@ -60,7 +60,7 @@ func TestTablesOfRoutes(t *testing.T) {
 		for _, r := range routes[handler] {
 			table += fmt.Sprintf("| `%s` | %s |\n", r.pattern, cell(r.text))
 		}
-		requireTable(t, "ADMIN_API.md", handler, table)
+		requireTable(t, "reference/ADMIN_API.md", handler, table)
 	}
 }
 

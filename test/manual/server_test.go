@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/service"
 )
 
-// This file has the code of docs/library/SERVER_AND_CLIENT.md.
+// This file has the code of docs/service/SERVER_AND_CLIENT.md.
 
 func serveCounter(ctx context.Context, config *service.Config) error {
 	// readme:begin

@@ -62,5 +62,5 @@ func TestTableOfFlags(t *testing.T) {
 		}
 		table += fmt.Sprintf("| `%s` | %s |\n", strings.TrimSpace("--"+f.Name+" "+strings.ToUpper(value)), cell(usage))
 	})
-	requireTable(t, "FLAGS.md", "flags", table)
+	requireTable(t, "reference/FLAGS.md", "flags", table)
 }

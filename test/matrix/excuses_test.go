@@ -30,10 +30,10 @@ type passage struct{ page, quote string }
 
 var (
 	skipsUnhealthyGroup = passage{"internals/HOSTS.md",
-		"a group has no leader, or a voter other than the source has a [problem](../HEALTH.md) | the group is skipped with the reason"}
-	waitsUnderLoad = passage{"AUTOPILOT.md", "It then replaces only a dead voter, and other promotions wait."}
+		"a group has no leader, or a voter other than the source has a [problem](../operate/MONITOR.md) | the group is skipped with the reason"}
+	waitsUnderLoad = passage{"operate/AUTOPILOT.md", "It then replaces only a dead voter, and other promotions wait."}
 	// fullVoterLacksCommand is the one limit that the oracle knows, because no text of an alarm tells it from a fault.
-	fullVoterLacksCommand = passage{"ASSUMPTIONS.md", "If it lacks one, a change that needs this member waits until there is room."}
+	fullVoterLacksCommand = passage{"GUARANTEES.md", "If it lacks one, a change that needs this member waits until there is room."}
 )
 
 var excuses = []excuse{
@@ -46,15 +46,15 @@ var excuses = []excuse{
 		`delete the leftover replica on n\d: no progress for 30s: n\d: an earlier start or deletion of the replica still waits`,
 		passage{"internals/HOSTS.md", "the replica leaves its group, but its deletion fails until the process restarts"}},
 	{`hosts/drain/(full|no-space)@(subject|voters)`, []table.Alarm{repeated}, `store the records`,
-		passage{"library/HOSTS.md", "A process that is too full to store its drain makes that command fail after the moves, so repeat it."}},
+		passage{"cluster/HOSTS.md", "A process that is too full to store its drain makes that command fail after the moves, so repeat it."}},
 	{`hosts/restore/(full|no-space)@.*`, []table.Alarm{unclean}, `stage entry \d+ of a backup: .*disk full`,
-		passage{"library/HOSTS.md", "Unlike a single member, the replica has failed instead of waiting"}},
+		passage{"cluster/HOSTS.md", "Unlike a single member, the replica has failed instead of waiting"}},
 	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []table.Alarm{stuck}, `deadline exceeded; health: .*n[45]: has applied \d+ of \d+ entries`,
-		passage{"library/HOSTS.md", "its move off a running process can wait without end"}},
+		passage{"cluster/HOSTS.md", "its move off a running process can wait without end"}},
 
 	{`pilot[^/]*/leave.*/saturated`, []table.Alarm{stuck}, `has not left yet.*health: .*is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
 	{`pilot-disk/(replace-dead|leave)/saturated`, []table.Alarm{stuck, mute}, `health: .*n[45]: has applied nothing for`,
-		passage{"AUTOPILOT.md", "A learner that takes over five election timeouts for one batch of commands counts as stalled"}},
+		passage{"operate/AUTOPILOT.md", "A learner that takes over five election timeouts for one batch of commands counts as stalled"}},
 	// The learners arrive too late: the autopilot has removed the dead voter, and has demoted another one to keep the number odd.
 	{`pilot-five/replace-dead(-late)?/saturated`, []table.Alarm{stuck}, `health: .*has 3 voters and should have 5; the next promotion needs 2 stable learners`,
 		waitsUnderLoad},
@@ -63,19 +63,19 @@ var excuses = []excuse{
 		`health: .*Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
 		passage{"internals/HOSTS.md", "A rebalance skips the group"}},
 	{`cluster[^/]*/drain/saturated`, []table.Alarm{stuck}, `n2 is not drained.*health: .*n[45]: behind: has applied \d+ of \d+ entries`,
-		passage{"CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
+		passage{"cluster/CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
 	{`cluster-disk/drain/saturated`, []table.Alarm{stuck, mute}, `n2 is not drained.*health: .*n[45]: stalled: has applied nothing for`,
-		passage{"CLUSTER_REFERENCE.md", "a new replica on disk counts as stalled if one batch of its commands takes over five election timeouts"}},
+		passage{"cluster/CLUSTER_REFERENCE.md", "a new replica on disk counts as stalled if one batch of its commands takes over five election timeouts"}},
 	{`cluster/create/full@voters`, []table.Alarm{lied}, `disk full; not appended`,
-		passage{"DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
+		passage{"service/STATE_ON_DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
 	{`cluster/add/older@newcomer`, []table.Alarm{mute}, `n4 serves no group.*health: $`,
-		passage{"CLUSTER_REFERENCE.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
+		passage{"cluster/CLUSTER_REFERENCE.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
 
 	{`(node|pilot|cluster)-disk/(replace|replace-dead|rebuild|leave|drain|drain-dead)/full@voters`, []table.Alarm{stuck},
 		`health: .*copies a snapshot: (0 of 0 bytes|it waits for a snapshot, which the leader fails to take)`,
 		passage{"RUNBOOK.md", "A leader whose state is in a database needs room for one snapshot to fill the new members."}},
 	{`node/remove/witness`, []table.Alarm{stuck, stays}, `the witness n3 needs two full voters`,
-		passage{"WITNESSES.md", "One voter may be a witness, beside two full voters or more."}},
+		passage{"operate/WITNESSES.md", "One voter may be a witness, beside two full voters or more."}},
 }
 
 func excuseFor(c cell, kind table.Alarm, text string) *excuse {

@@ -20,7 +20,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// promised are the file systems on which docs/ASSUMPTIONS.md promises that a full disk is harmless.
+// promised are the file systems on which docs/GUARANTEES.md promises that a full disk is harmless.
 var promised = []string{"ext4", "xfs", "btrfs", "overlay-on-ext4", "overlay-on-btrfs"}
 
 const copyWarning = "every write needs new disk space"

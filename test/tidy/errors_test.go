@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-const errorsDoc = "docs/ERRORS.md"
+const errorsDoc = "docs/reference/ERRORS.md"
 
 // errorRow is the beginning of the table row that explains an error of package raft.
 var errorRow = regexp.MustCompile("(?m)^\\| `raft\\.(Err\\w+)` \\|")
 
-// errorsExplained requires docs/ERRORS.md to have one row for each exported error of package raft,
+// errorsExplained requires docs/reference/ERRORS.md to have one row for each exported error of package raft,
 // and none for others.
 func errorsExplained(t *tree) []string {
 	explained := map[string]int{}

@@ -17,38 +17,25 @@ var (
 	mention = regexp.MustCompile(`\bdocs/[\w/-]+\.md(?:#[\w-]+)?`)
 )
 
-// released are the pages that the messages, alerts and package comments of the last release name. Its programs
-// still run, so these must keep leading somewhere.
+// released are the pages that the last release's alerts, messages and units print. Its programs still run, and users
+// copy the alerts, so these must keep leading somewhere.
 var released = []string{
-	"README.md", "CHANGELOG.md",
-	"docs/ASSUMPTIONS.md", "docs/AUTOPILOT.md", "docs/ERRORS.md", "docs/FROM_HASHICORP.md",
-	"docs/HEALTH.md", "docs/MIGRATION.md", "docs/OPERATIONS.md", "docs/PERFORMANCE.md",
-	"docs/RUNBOOK.md", "docs/SECURITY.md", "docs/SECURITY.md#certificates", "docs/SHARDING.md",
-	"docs/STATE_MACHINES.md", "docs/TUTORIAL.md",
-	"docs/STATE_MACHINES.md#fix-a-command-that-panics", "docs/STATE_MACHINES.md#large-states",
-	"docs/CLUSTER_OPERATIONS.md", "docs/FINDINGS.md", "docs/NETWORKS.md", "docs/PRODUCTION.md",
-	"docs/RAFTCTL.md", "docs/TIMERS_AND_FEEDS.md", "docs/VERSIONS.md",
-	"docs/BACKUPS.md", "docs/CLIENTS.md", "docs/TYPED.md", "docs/STATE_MACHINES.md#keep-the-state-on-disk",
-	"docs/BULK.md", "docs/DISK.md", "docs/FINDINGS.md#slow-calls", "docs/HELM.md", "docs/OVERLOAD.md",
-	"docs/README.md#the-raft-library", "docs/RUNBOOK.md#raftallmembersgone", "docs/RUNBOOK.md#raftapplication",
-	"docs/RUNBOOK.md#raftbackupold", "docs/RUNBOOK.md#raftcannotcommit", "docs/RUNBOOK.md#raftcertificate",
-	"docs/RUNBOOK.md#raftclock", "docs/RUNBOOK.md#raftclustergroupsunavailable", "docs/RUNBOOK.md#raftclusternodirectory",
-	"docs/RUNBOOK.md#raftclusterpaused", "docs/RUNBOOK.md#raftclusterunhealthy", "docs/RUNBOOK.md#raftcommandsfail",
-	"docs/RUNBOOK.md#raftdisk", "docs/RUNBOOK.md#raftgroupsleftover", "docs/RUNBOOK.md#raftgroupsunavailable",
-	"docs/RUNBOOK.md#rafthostfailed", "docs/RUNBOOK.md#raftidempotencykeys", "docs/RUNBOOK.md#raftmemberdown",
-	"docs/RUNBOOK.md#raftnobackup", "docs/RUNBOOK.md#raftnoleader", "docs/RUNBOOK.md#raftnosnapshot",
-	"docs/RUNBOOK.md#raftoverloaded", "docs/RUNBOOK.md#raftstatediverged", "docs/RUNBOOK.md#raftwitnessfillsup",
-	"docs/internals/ARCHITECTURE.md", "docs/internals/FORMAT.md", "docs/internals/INVARIANTS.md",
-	"docs/internals/SIMULATION.md", "docs/internals/TRUST.md", "docs/internals/TYPED.md", "docs/library/EMBEDDING.md",
-	"docs/library/HOSTS.md", "docs/library/PLAIN_STATE_MACHINES.md",
-	"docs/BACKUPS.md#a-restore-into-a-shorter-log", "docs/KEY_SPACE.md", "docs/UNDO.md",
-	"docs/RUNBOOK.md#raftfewvoters", "docs/RUNBOOK.md#raftleaderchanges", "docs/RUNBOOK.md#raftnowayback",
+	"docs/BACKUPS.md", "docs/CLUSTER_RUNBOOK.md", "docs/SECURITY.md", "docs/SECURITY.md#certificates", "docs/RUNBOOK.md",
+	"docs/RUNBOOK.md#raftallmembersgone", "docs/RUNBOOK.md#raftapplication", "docs/RUNBOOK.md#raftbackupold",
+	"docs/RUNBOOK.md#raftcannotcommit", "docs/RUNBOOK.md#raftcertificate", "docs/RUNBOOK.md#raftclock",
+	"docs/RUNBOOK.md#raftclustergroupsunavailable", "docs/RUNBOOK.md#raftclusternodirectory", "docs/RUNBOOK.md#raftclusterpaused",
+	"docs/RUNBOOK.md#raftclusterunhealthy", "docs/RUNBOOK.md#raftcommandsfail", "docs/RUNBOOK.md#raftdisk",
+	"docs/RUNBOOK.md#raftfewvoters", "docs/RUNBOOK.md#raftgroupsleftover", "docs/RUNBOOK.md#raftgroupsunavailable",
+	"docs/RUNBOOK.md#rafthostfailed", "docs/RUNBOOK.md#raftidempotencykeys", "docs/RUNBOOK.md#raftleaderchanges",
+	"docs/RUNBOOK.md#raftmemberdown", "docs/RUNBOOK.md#raftnobackup", "docs/RUNBOOK.md#raftnoleader",
+	"docs/RUNBOOK.md#raftnosnapshot", "docs/RUNBOOK.md#raftnowayback", "docs/RUNBOOK.md#raftoverloaded",
 	"docs/RUNBOOK.md#raftpanics", "docs/RUNBOOK.md#raftrestarts", "docs/RUNBOOK.md#raftslowmember",
-	"docs/SIZING.md", "docs/internals/RUNTIME.md",
-	"docs/ADMIN_API.md", "docs/INSPECT.md", "docs/LIMITS.md", "docs/RETENTION.md", "docs/RUNBOOK.md#the-stores-have-changed",
-	"docs/CLUSTER_ROUTING.md", "docs/CLUSTER_RUNBOOK.md", "docs/RETENTION.md#how-long-deleted-data-stays", "docs/SERVICE.md",
-	"docs/TYPED.md#a-command-that-never-returns", "docs/WITNESSES.md", "docs/library/MEMBERSHIP.md",
-	"docs/library/SERVER_AND_CLIENT.md", "docs/VERSIONS.md#delete-an-old-command", "docs/library/LEADERSHIP.md",
+	"docs/RUNBOOK.md#raftstatediverged", "docs/RUNBOOK.md#raftwitnessfillsup", "docs/RUNBOOK.md#the-stores-have-changed",
+}
+
+// isInManual reports whether a page belongs to the user's manual.
+func isInManual(page string) bool {
+	return strings.HasPrefix(page, "docs/") && !strings.HasPrefix(page, "docs/internals/")
 }
 
 // pages returns the Markdown files.
@@ -153,8 +140,8 @@ func indexed(t *tree) []string {
 	var out []string
 	for _, p := range t.pages() {
 		dir, name := path.Split(p)
-		if dir == "docs/library/" {
-			dir, name = "docs/", "library/"+name
+		if isInManual(p) {
+			dir, name = "docs/", strings.TrimPrefix(p, "docs/")
 		}
 		listed := strings.Contains(t.texts[dir+"README.md"], "]("+name+")")
 		if (dir == "docs/" || dir == "docs/internals/") && name != "README.md" && !listed {

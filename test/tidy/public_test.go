@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"go/ast"
 	"go/doc"
-	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -38,7 +37,7 @@ func welcoming(t *tree) []string {
 			out = append(out, dir+`: begin the package comment with "Package x", and say what it is for`)
 		}
 		if strings.Contains(comments[dir], "com.alipay") {
-			out = append(out, dir+": names of Java classes belong in docs/FROM_JRAFT.md")
+			out = append(out, dir+": names of Java classes belong in docs/migrate/FROM_SOFA_JRAFT.md")
 		}
 	}
 	return out
@@ -80,8 +79,7 @@ func apiNames(t *tree) []string {
 	}
 	var out []string
 	for _, p := range t.pages() {
-		manual := p == "README.md" || path.Dir(p) == "docs" || path.Dir(p) == "docs/library"
-		if !manual {
+		if p != "README.md" && !isInManual(p) {
 			continue
 		}
 		for i, l := range t.prose(p) {

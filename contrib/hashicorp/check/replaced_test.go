@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests use the two replace lines of docs/FROM_HASHICORP.md, which give the layer the import path of hashicorp/raft.
+// These tests use the two replace lines of docs/migrate/FROM_HASHICORP.md, which give the layer the import path of hashicorp/raft.
 
 const (
 	theirPath    = "github.com/hashicorp/raft"

@@ -11,6 +11,6 @@
 // and API of package admin.
 //
 // The names here are those of package [github.com/jraft-go/jraft/contrib/hashicorp], which
-// documents them. https://github.com/jraft-go/jraft/blob/main/docs/FROM_HASHICORP.md has the steps, and lists what behaves
+// documents them. https://github.com/jraft-go/jraft/blob/main/docs/migrate/FROM_HASHICORP.md has the steps, and lists what behaves
 // differently.
 package raft

@@ -22,7 +22,7 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-const feedManual = "../../../docs/TIMERS_AND_FEEDS.md"
+const feedManual = "../../../docs/service/TIMERS_AND_FEEDS.md"
 
 // feedPage runs the manual's script. It also notes what its streams receive, so that the test knows when to go on. And
 // it has a reader that knows only onmessage, as pages did before that script existed.

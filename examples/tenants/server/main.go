@@ -1,5 +1,5 @@
 // Server is the job queue of examples/queue, with one Raft group for each tenant. Any process
-// serves any tenant. docs/SHARDING.md explains it.
+// serves any tenant. docs/cluster/GUIDE.md explains it.
 package main
 
 import (

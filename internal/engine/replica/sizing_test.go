@@ -21,7 +21,7 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// These tests read the formulas of docs/SIZING.md and of the upper layers' pages, and compare them with the thresholds
+// These tests read the formulas of docs/operate/SIZING.md and of the upper layers' pages, and compare them with the thresholds
 // that a member uses.
 
 const (
@@ -137,7 +137,7 @@ type sizingPage struct {
 func readSizing(t *testing.T) sizingPage {
 	link := regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
 	var text string
-	for _, page := range []string{"SIZING", "TYPED", "CLUSTER_REFERENCE", "DISK"} {
+	for _, page := range []string{"operate/SIZING", "service/TYPED", "cluster/CLUSTER_REFERENCE", "service/STATE_ON_DISK"} {
 		text += repositoryFile(t, "docs/"+page+".md") + "\n"
 	}
 	return sizingPage{t: t, text: link.ReplaceAllString(text, "$1")}

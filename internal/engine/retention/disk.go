@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
-// docs/SIZING.md and the pages that it names have formulas with these sizes. A test of package replica compares them.
+// docs/operate/SIZING.md and the pages that it names have formulas with these sizes. A test of package replica compares them.
 const (
 	maxArchiveBytes = 1 << 30
 	// defaultArchiveAge suffices for monthly backups.

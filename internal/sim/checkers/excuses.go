@@ -1,8 +1,8 @@
 package checkers
 
 // Excuse identifies a known limit of the library, because of which the simulator or a randomized history test relaxes a
-// check, or avoids injecting a fault. Each excuse must be described in docs/LIMITS.md, in docs/ASSUMPTIONS.md if it
-// can lose data, or in docs/CLUSTER_REFERENCE.md if it needs many groups. TestExcusesAreDocumented enforces that.
+// check, or avoids injecting a fault. Each excuse must be described in docs/LIMITS.md, in docs/GUARANTEES.md if it
+// can lose data, or in docs/cluster/CLUSTER_REFERENCE.md if it needs many groups. TestExcusesAreDocumented enforces that.
 type Excuse uint8
 
 // Each constant is a known limit for which tests relax a check or avoid a fault. Numbers such as I33 identify the

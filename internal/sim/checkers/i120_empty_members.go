@@ -9,7 +9,7 @@ import (
 )
 
 // SnapshotFirst names the invariant that, with core.Options.SnapshotFirst, a full member does not get the start of a log
-// that the leader's snapshot covers. docs/VERSIONS.md names the exceptions: a leader that is a witness, has lost its state,
+// that the leader's snapshot covers. docs/service/CHANGE_YOUR_PROGRAM.md names the exceptions: a leader that is a witness, has lost its state,
 // has diverged or fails to save, and a member that only the witness reaches.
 //
 // The checker reads the entries that leaders send, and the writes that follow a witness's relay.

@@ -27,7 +27,7 @@ const (
 const readers = 2
 
 // readerTimeout is how long a feed reader may wait for a batch or an error. It is a few times the limit in
-// docs/TIMERS_AND_FEEDS.md, because a call may first have to look up the group.
+// docs/service/TIMERS_AND_FEEDS.md, because a call may first have to look up the group.
 const readerTimeout = 3 * verdictDelay
 
 // reader is a test client that follows the event feed of one named group.

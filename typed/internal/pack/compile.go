@@ -310,7 +310,7 @@ func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) err
 		case !f.IsExported():
 			return at.refuse("is not exported, so it would be lost: export it, or tag it `codec:\"-\"` if "+
 				"it may be lost. If %v is from another package, wrap it in a type of your own that has the "+
-				"methods MarshalBinary and UnmarshalBinary, see docs/STATE_MACHINES.md", t)
+				"methods MarshalBinary and UnmarshalBinary, see docs/service/TYPED_STATE.md", t)
 		case name == "":
 			name = f.Name
 		}

@@ -1,4 +1,4 @@
-// Keyspace spreads one key space over a fixed number of groups, whose states are on disk. docs/KEY_SPACE.md explains it.
+// Keyspace spreads one key space over a fixed number of groups, whose states are on disk. docs/cluster/KEY_SPACE.md explains it.
 package main
 
 import (

@@ -67,7 +67,7 @@ func TestWayBackOnRealFileSystems(t *testing.T) {
 }
 
 func mountRecommendedVolume(t *testing.T, kind string) string {
-	manual, err := os.ReadFile("../../../../docs/SIZING.md")
+	manual, err := os.ReadFile("../../../../docs/operate/SIZING.md")
 	require.NoError(t, err)
 	size := regexp.MustCompile(`a disk of (\d+) GiB`).FindSubmatch(manual)
 	require.NotNil(t, size, "the manual recommends no size")
