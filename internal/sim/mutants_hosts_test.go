@@ -39,7 +39,7 @@ var hostScripted = []mutant{
 		{" || p.Match() < last ||", " ||"}}},
 	{"on a host, a leader rests beside a hung state machine", "internal/core/quiescence.go",
 		[][2]string{
-			{" || p.Applied < l.deferral.owed ||", " ||"}}},
+			{" || p.applied < l.deferral.owed ||", " ||"}}},
 	{"on a host, a leader rests while a follower asks", "internal/core/quiescence.go", [][2]string{
 		{" || !b.settled ||", " ||"}}},
 	{"on a host, a resting leader misses that a host is back", "internal/core/quiescence.go",
@@ -57,7 +57,7 @@ var hostScripted = []mutant{
 	{"on a host, a leader sleeps without a quorum", "internal/core/quiescence.go", [][2]string{
 		{"objects) && c.liveQuorum() &&", "objects) &&"}}},
 	{"on a host, a leader sleeps while a follower lags", "internal/core/quiescence.go", [][2]string{
-		{"p.Match() < last || p.Applied < last || p.State() != replicator.Replicate ||", "last == 0 ||"}}},
+		{"p.Match() < last || p.applied < last || p.State() != replicator.Replicate ||", "last == 0 ||"}}},
 	{"on a host, a leader sleeps on a lost probe", "internal/core/quiescence.go", [][2]string{
 		{" || p.State() != replicator.Replicate ||", " ||"}}},
 	{"on a host, former members keep a group busy", "internal/core/unknown_peers.go", [][2]string{
@@ -86,7 +86,7 @@ var hostScripted = []mutant{
 			{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
 	{"on a host, a leader sleeps on a report of a full disk", "internal/core/quiescence.go",
 		[][2]string{
-			{"if p.DiskFull != link.DiskFull {", "if false {"}}},
+			{"if p.diskFull != link.DiskFull {", "if false {"}}},
 	{"on a host, a hung disk puts off every doubt", "internal/core/liveness/digest.go", [][2]string{
 		{"if !t.Self().Stalled {", "if true {"}}},
 	{"on a host, a member that ends keeps its support", "internal/core/liveness/links.go", [][2]string{

@@ -15,7 +15,7 @@ var recoveryScripted = []mutant{
 	{"a leader without state makes itself the only voter", "internal/core/damaged_snapshot.go", [][2]string{
 		{"return !c.log.LacksState()\n", "return true\n"}}},
 	{"a leader forgets which voter lacks its state", "internal/core/damaged_snapshot.go", [][2]string{
-		{"(p.Applied == 0 || p.Applied >= c.leading.lostUpTo[v.ID]) && ", ""}}},
+		{"(p.applied == 0 || p.applied >= c.leading.lostUpTo[v.ID]) && ", ""}}},
 	{"a re-elected leader is not told of a lost state", "internal/core/damaged_snapshot.go", [][2]string{
 		{" && c.offeredIn == c.term()", ""}}},
 	{"a change relies on the state of a voter that is down", "internal/core/damaged_snapshot.go", [][2]string{

@@ -72,7 +72,7 @@ var targetMutants = []mutant{
 	{"a move takes a backlog for a lack of room", "placement/steps.go", [][2]string{
 		{"c.Joined && c.DiskFull", "c.Joined"}}},
 	{"a leader ignores the warning of a full follower", "internal/core/full_disk.go", [][2]string{
-		{"p.DiskFull = true", "_ = p"}}},
+		{"p.diskFull = true", "_ = p"}}},
 	{"a retry counts as progress", "placement/steps.go", [][2]string{
 		{"j.leavesRetry = j.hasSubstitute(g)", "j.leavesRetry = false"}}},
 	{"a move gives up its only target", "placement/targets.go", [][2]string{
