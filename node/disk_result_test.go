@@ -75,7 +75,7 @@ func TestErrorOfOneDiskStopsItsMemberAndIsNoResult(t *testing.T) {
 
 				require.ErrorIs(t, err, raft.ErrFailed)
 				require.NotEqual(t, raft.NotAppended, raft.OutcomeOf(err))
-				c.failed(lead, "is an error of this member's disk: write orders.db")
+				c.failed(lead, "is an error of this member's disk or operating system: write orders.db")
 				require.NotContains(t, lead.Err().Error(), "panic")
 
 				restarted := c.start(id)

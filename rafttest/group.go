@@ -202,6 +202,7 @@ func (g *Group) Apply(cmd []byte) any {
 	g.t.Helper()
 	g.applied = append(g.applied, slices.Clone(cmd))
 	shown := func() string { return commandText(g.members[0].observer.machine, cmd) }
+	var refusal error
 	for range 10 {
 		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		lead := g.Leader()
@@ -213,8 +214,9 @@ func (g *Group) Apply(cmd []byte) any {
 		if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, callerr.ErrFinal) || ctx.Err() != nil {
 			g.fail("%s can't apply %s: %v%s", lead, shown(), err, g.describe())
 		}
+		refusal = err
 	}
-	g.fail("no leader stays in office long enough to apply %s%s", shown(), g.describe())
+	g.fail("every attempt to apply %s was refused: %v%s", shown(), refusal, g.describe())
 	return nil
 }
 

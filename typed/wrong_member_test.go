@@ -78,8 +78,12 @@ func TestErrorOfOneDiskIsNoAnswerOfACommand(t *testing.T) {
 	for name, opts := range map[string][]typed.Option{"plain": {typed.NoRollback()}, "atomic": nil} {
 		for failing, role := range []string{"leader", "follower"} {
 			for cause, diskError := range map[string]error{
-				"EIO": &fs.PathError{Op: "write", Err: syscall.EIO}, "ErrDiskFull": raft.ErrDiskFull,
+				"EIO": &fs.PathError{Op: "write", Err: syscall.EIO}, "EMFILE": errNoFiles, "ErrDiskFull": raft.ErrDiskFull,
 			} {
+				if name == "atomic" && role == "leader" {
+					// The leader's first run is a trial, which only refuses the command.
+					continue
+				}
 				bubble.Run(t, fmt.Sprint(name, "/", role, "/", cause), func(t *testing.T) {
 					g, apps := startCashBoxes(t, opts...)
 					ctx, app, key := t.Context(), apps[failing], typed.Key("payment")

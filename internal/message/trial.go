@@ -49,7 +49,8 @@ type Tried struct {
 
 var (
 	// ErrFailsTrial refuses a command that would have stopped the state machine.
-	ErrFailsTrial = errors.New("the command would panic, so it was refused, and the leader logs the stack")
+	ErrFailsTrial = errors.New("the command would panic, or has returned an error of the leader's disk or operating system, " +
+		"so it was refused, and the leader logs the cause")
 	// ErrTrialStalled refuses the commands that wait for a trial that does not end. Any of them may be the cause.
 	ErrTrialStalled = fmt.Errorf("%w: a command or a query blocks the leader's state machine", raft.ErrBusy)
 	// ErrOverloaded refuses a command that has waited too long for the state machine.

@@ -12,7 +12,13 @@ var typedMutants = []mutant{
 	{"an unsound leader delivers events", "typed/feed_poll.go", [][2]string{
 		{"if err := a.member.checkSound(); err != nil {", "if err := error(nil); err != nil {"}}},
 	{"an unsound member continues a watch", "typed/query.go", [][2]string{{"err = handle.Open(r.node).CheckSound()", ""}}},
-	{"an unsound trial answers with an error of its disk", "typed/trial.go", [][2]string{{"t.fatal = err", ""}}},
+	{"an unsound trial goes on without an entry in flight", "typed/trial.go", [][2]string{{"t.fatal = err", ""}}},
+	{"a new command with an error of the disk stops its member", "typed/trial.go", [][2]string{
+		{"if t.replaying && errors.As(", "if errors.As("}}},
+	{"a trial stores an error of its disk in the entry", "typed/trial.go", [][2]string{
+		{"err = t.runner.refuseDiskResult(command, local)", "failed, err = withRefusal(given, e.Data, command.refusalReply(local), maxBytes)\nreply = command.refusalReply(local)"}}},
+	{"an error of the leader's disk is final", "internal/engine/calls/trial.go", [][2]string{
+		{"raft.NotAppended, message.ErrFailsTrial)", "raft.NotAppended, callerr.Final(message.ErrFailsTrial))"}}},
 	{"a trial repeats the effects of void commands", "typed/trial_effects.go", [][2]string{
 		{"recorded.id == entry.ID() && !recorded.opaque", "!recorded.opaque"}}},
 	{"a trial repeats a command that has replaced a Map", "typed/trial.go", [][2]string{
@@ -112,9 +118,13 @@ var failing = map[string]string{
 	"a member replays a dropped check":            "TestMemberWithoutItsSnapshotReplaysNoDroppedCheck",
 	"a state is deleted before the replay":        "TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed",
 
-	"an unsound leader delivers events":                  "TestDivergedLeaderDeliversNoEvent",
-	"an unsound member continues a watch":                "TestDivergedMemberEndsItsWatchesAndFeeds",
-	"an unsound trial answers with an error of its disk": "TestErrorOfOneDiskIsNoAnswerOfACommand",
+	"an unsound leader delivers events":   "TestDivergedLeaderDeliversNoEvent",
+	"an unsound member continues a watch": "TestDivergedMemberEndsItsWatchesAndFeeds",
+
+	"an unsound trial goes on without an entry in flight":      "TestEntryInFlightWithAnErrorOfTheMachineVoidsTheTrial",
+	"a new command with an error of the disk stops its member": "TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace",
+	"a trial stores an error of its disk in the entry":         "TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace",
+	"an error of the leader's disk is final":                   "TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace",
 
 	"a trial repeats the effects of void commands":      "TestTrialSeesExactlyWhatTheEntryWillSee",
 	"a trial repeats a command that has replaced a Map": "TestTrialSeesExactlyWhatTheEntryWillSee",

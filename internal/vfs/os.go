@@ -253,6 +253,14 @@ func (o osFile) WriteBack(offset, size int64) error {
 // IsFull reports whether an error of package os comes from a full disk or quota.
 func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || isFull(err) }
 
+// IsMachineFault reports whether an error of package os says nothing about the call's arguments, but that this machine has a broken
+// device or a read-only file system, too many open files, or no memory.
+func IsMachineFault(err error) bool {
+	is := func(errno syscall.Errno) bool { return errors.Is(err, errno) }
+	return is(syscall.EIO) || is(syscall.EROFS) || is(syscall.EMFILE) || is(syscall.ENFILE) || is(syscall.ENOMEM) ||
+		slices.ContainsFunc(systemFaults, is)
+}
+
 // wrapShortage wraps the system's errors in ErrNoSpace, ErrNoFiles or ErrFileOpen, so that [IsTransient] recognizes
 // them on every system.
 func wrapShortage(err error) error {

@@ -20,6 +20,9 @@ func syncDir(dir string) error {
 
 func isFull(err error) bool { return errors.Is(err, syscall.EDQUOT) }
 
+// systemFaults is empty, because [IsMachineFault] knows the numbers of Unix.
+var systemFaults []syscall.Errno
+
 func isOpen(error) bool { return false }
 
 // lockFile opens name and locks it with flock. The lock belongs to this open file: a second attempt

@@ -33,7 +33,16 @@ func free(dir string) (int64, error) {
 }
 
 func isFull(err error) bool {
-	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL)
+	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL) ||
+		errors.Is(err, windows.ERROR_DISK_QUOTA_EXCEEDED)
+}
+
+// systemFaults lists the numbers with which Windows reports the faults of [IsMachineFault]. It never returns those of Unix.
+var systemFaults = []syscall.Errno{
+	windows.ERROR_IO_DEVICE, windows.ERROR_CRC, windows.ERROR_READ_FAULT, windows.ERROR_WRITE_FAULT,
+	windows.ERROR_WRITE_PROTECT,
+	windows.ERROR_TOO_MANY_OPEN_FILES, windows.WSAEMFILE,
+	windows.ERROR_NOT_ENOUGH_MEMORY, windows.ERROR_OUTOFMEMORY, windows.ERROR_NO_SYSTEM_RESOURCES, windows.ERROR_COMMITMENT_LIMIT,
 }
 
 func isOpen(err error) bool { return errors.Is(err, windows.ERROR_SHARING_VIOLATION) }
