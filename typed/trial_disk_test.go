@@ -111,14 +111,16 @@ func TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace(t *testing.T
 			var all sync.WaitGroup
 			var refused atomic.Int32
 			var files []int
+			begin := make(chan struct{})
 			for file := range requests {
 				q, via, way, delay := &requests[file], r.IntN(3), r.IntN(5), time.Duration(r.IntN(20))*time.Millisecond
 				q.cause, q.onlyOnLeader = []error{errNoFiles, raft.ErrDiskFull}[r.IntN(2)], r.IntN(2) == 0
 				failures := []int64{0, 1, 1000}[r.IntN(3)]
 				q.failures.Store(failures)
 				files = append(files, file)
+				send := apps[via].sender(t.Context(), g.nodes[via], way, file)
 				all.Go(func() {
-					send := apps[via].sender(t.Context(), g.nodes[via], way, file)
+					<-begin
 					time.Sleep(delay)
 					err := send()
 					if err == nil {
@@ -135,11 +137,14 @@ func TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace(t *testing.T
 					assert.NoError(t, send(), "the retry of file %d", file)
 				})
 			}
+			close(begin)
 			all.Wait()
 
 			require.Positive(t, refused.Load())
 			for i, app := range apps {
-				require.Equal(t, files, must(app.list.Do(t.Context(), g.nodes[i], none{})))
+				stored, err := app.list.Do(t.Context(), g.nodes[i], none{})
+				require.NoError(t, err)
+				require.Equal(t, files, stored)
 			}
 		})
 	}
