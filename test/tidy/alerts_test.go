@@ -1,7 +1,6 @@
 package tidy
 
 import (
-	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,8 +10,8 @@ const alertRules = "contrib/prometheus/alerts.yml"
 
 var (
 	runbookURL = regexp.MustCompile(`runbook_url: ` + regexp.QuoteMeta(manualURL) + `(\S+)`)
-	// pointer matches a section that only says where its text has moved.
-	pointer = regexp.MustCompile(`^See \[[^]]*\]\(([^)]*)\)\.$`)
+	// pointer matches a section that only links to another one.
+	pointer = regexp.MustCompile(`^See \[[^]]*\]\([^)]*\)\.$`)
 )
 
 // section returns the prose between the heading that target names and the next heading.
@@ -31,7 +30,6 @@ func (t *tree) section(target string) string {
 }
 
 // alertsLead requires the URL of each alert to lead to a section that has the alert's name and says what to do.
-// One pointer may lie in between, because releases name the runbook also for the alerts of upper layers.
 func alertsLead(t *tree) []string {
 	rules := strings.Split(t.texts[alertRules], "- alert: ")[1:]
 	if len(rules) == 0 {
@@ -42,9 +40,6 @@ func alertsLead(t *tree) []string {
 		name, target := strings.Fields(rule)[0], ""
 		if m := runbookURL.FindStringSubmatch(rule); m != nil {
 			target = m[1]
-		}
-		if m := pointer.FindStringSubmatch(t.section(target)); m != nil {
-			target = path.Join(path.Dir(target), m[1])
 		}
 		text := t.section(target)
 		if !strings.HasSuffix(target, "#"+slug(name)) || text == "" || pointer.MatchString(text) {
@@ -58,11 +53,9 @@ func TestAlertsLeadToTheirProcedures(t *testing.T) {
 	const rule = "- alert: Down\n  runbook_url: " + manualURL + "docs/A.md#down\n"
 	const moved, procedure = "## `Down`\n\nSee [B](B.md#down).\n", "## `Down`\n\nStart it.\n"
 	pages := func(a, b string) files { return files{alertRules: rule, "docs/A.md": a, "docs/B.md": b} }
-	enforce(t, alertsLead, pages(moved, procedure),
-		pages(moved, ""),
-		pages(moved, moved),
+	enforce(t, alertsLead, pages(procedure, ""),
+		pages(moved, procedure),
 		pages("## `Down`\n## Up\n\nStart it.\n", ""),
-		pages("## `Down`\n\nSee [B](B.md#up).\n", "## Up\n\nStart it.\n"),
 		files{alertRules: "- alert: Down\n", "docs/A.md": procedure},
 		files{"docs/A.md": procedure},
 	)

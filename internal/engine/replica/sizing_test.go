@@ -21,8 +21,7 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// These tests read the formulas of docs/operate/SIZING.md and of the upper layers' pages, and compare them with the thresholds
-// that a member uses.
+// These tests read the formulas of docs/operate/SIZING.md, and compare them with the thresholds that a member uses.
 
 const (
 	oneInMemory  = "one group, in memory"
@@ -129,17 +128,14 @@ func TestSizingExamples(t *testing.T) {
 // sizingPage evaluates the formulas of the manual for one size of the state.
 type sizingPage struct {
 	t *testing.T
-	// text is the pages with formulas, with each link reduced to its text.
+	// text is the page, with each link reduced to its text.
 	text  string
 	state int64
 }
 
 func readSizing(t *testing.T) sizingPage {
 	link := regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
-	var text string
-	for _, page := range []string{"operate/SIZING", "service/TYPED", "cluster/CLUSTER_REFERENCE", "service/STATE_ON_DISK"} {
-		text += repositoryFile(t, "docs/"+page+".md") + "\n"
-	}
+	text := repositoryFile(t, "docs/operate/SIZING.md")
 	return sizingPage{t: t, text: link.ReplaceAllString(text, "$1")}
 }
 
