@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,28 +15,63 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
-// A checker excuses only what the manual's lists of limits tell users, and those lists name no limit that
-// the simulator does not know.
+// harmless are the excuses that lose no data, give no wrong answer within the manual's assumptions, and need no operator.
+// Only these may be missing from the user's manual.
+var harmless = []checkers.Excuse{
+	checkers.HiddenClockJump, checkers.SlowHandover, checkers.DisturbedTransfer, checkers.ForeignPace, checkers.TruncatedEntries,
+	checkers.UnmeasuredCommand, checkers.PlainCommands, checkers.LongCommand, checkers.CheapBurst, checkers.HiddenLock,
+	checkers.ImportOverloads, checkers.ImportMeetsBacklog, checkers.ImportTakesTurns, checkers.UnmeasuredBatch,
+	checkers.LateBeat, checkers.NoSleep,
+}
+
+var (
+	limitTitle = regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`)
+	// linkedSection matches an item that links from the internals to a section of the user's manual.
+	linkedSection = regexp.MustCompile(`(?m)^- \[[^]]+\]\(\.\./(\S+)#(\S+)\)`)
+)
+
+// A checker excuses only documented limits, and the lists of limits name none that the simulator does not know.
 func TestExcusesAreDocumented(t *testing.T) {
-	read := func(page string) string {
-		text, err := os.ReadFile("../../docs/" + page)
-		require.NoError(t, err)
-		return string(text)
+	const page = "internals/EXCUSES.md"
+	var manual string
+	for _, link := range linkedSection.FindAllStringSubmatch(readSection(t, page, "in-the-user's-manual"), -1) {
+		manual += readSection(t, link[1], link[2])
 	}
-	section := func(page, title string) string {
-		_, text, _ := strings.Cut(read(page), "\n## "+title+"\n")
-		text, _, _ = strings.Cut(text, "\n## ")
-		return text
+	var forUsers, forContributors []string
+	for e := range checkers.Excuses {
+		if slices.Contains(harmless, e) {
+			forContributors = append(forContributors, e.String())
+		} else {
+			forUsers = append(forUsers, e.String())
+		}
 	}
-	limits := section("GUARANTEES.md", "Limits that can lose data") + read("LIMITS.md") + section("cluster/CLUSTER_REFERENCE.md", "Limits")
-	var titles, names []string
-	for _, limit := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`).FindAllStringSubmatch(limits, -1) {
+	require.ElementsMatch(t, forUsers, limitTitles(manual), "checkers/excuses.go and the sections to which docs/%s links", page)
+	require.ElementsMatch(t, forContributors, limitTitles(readPage(t, page)), "the harmless excuses and docs/%s", page)
+}
+
+func readPage(t *testing.T, page string) string {
+	text, err := os.ReadFile("../../docs/" + page)
+	require.NoError(t, err)
+	return string(text)
+}
+
+// readSection returns the section of a page whose heading, in lower case and with hyphens for spaces, is anchor.
+func readSection(t *testing.T, page, anchor string) string {
+	for section := range strings.SplitSeq(readPage(t, page), "\n## ") {
+		heading, text, _ := strings.Cut(section, "\n")
+		if strings.ReplaceAll(strings.ToLower(heading), " ", "-") == anchor {
+			return text + "\n"
+		}
+	}
+	t.Fatalf("docs/%s has no section %q", page, anchor)
+	return ""
+}
+
+func limitTitles(text string) (titles []string) {
+	for _, limit := range limitTitle.FindAllStringSubmatch(text, -1) {
 		titles = append(titles, limit[1])
 	}
-	for e := range checkers.Excuses {
-		names = append(names, e.String())
-	}
-	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the limits in docs/GUARANTEES.md, docs/LIMITS.md and docs/cluster/CLUSTER_REFERENCE.md")
+	return titles
 }
 
 // An excuse that no checker needs any longer leaves the list.

@@ -157,7 +157,7 @@ type pair struct {
 	// steps counts the events that have changed a member's progress, from the start of the first operation to that of the
 	// second.
 	steps int
-	// excused is set once the run has met a limit of docs/LIMITS.md, after which the group can't go on.
+	// excused is set once the run has met a limit of docs/GUARANTEES.md, after which the group can't go on.
 	excused bool
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These scenarios meet the limits that docs/LIMITS.md states.
+// These scenarios meet the limits that docs/GUARANTEES.md states.
 
 func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 	slow.Test(t)

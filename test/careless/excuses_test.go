@@ -25,7 +25,7 @@ type excuse struct {
 
 var excuses = []excuse{
 	{`hashicorp/open-port-own`, []table.Alarm{leaked}, "Its transport sends plain text, unless your `StreamLayer` has TLS."},
-	{`hashicorp/nothing-set`, []table.Alarm{mute}, "Only `BootstrapCluster` founds a group, which no error says."},
+	{`hashicorp/nothing-set`, []table.Alarm{mute}, "Only `BootstrapCluster` creates a group, which no error says."},
 	{`hashicorp-bootstrapping/(nothing-set|volume-of-one-alone|volumes-.*|logs-.*)`, []table.Alarm{unasked, wrong, mute},
 		"It does so on any empty member, so call it only at the first start."},
 	{`hashicorp/volumes-of-majority-beside-survivor`, []table.Alarm{wrong}, "A member that has lost its data still votes"},

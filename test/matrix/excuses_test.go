@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/test/internal/table"
 )
 
-// excuse allows an alarm, because the manual tells users of the case. Keep it narrow: a broad excuse hides the next fault.
+// excuse allows an alarm, because the manual or docs/internals/EXCUSES.md describes the case. Keep it narrow: a broad excuse hides the next fault.
 type excuse struct {
 	// cells is a regular expression for whole names of cells.
 	cells  string
@@ -54,7 +54,7 @@ var excuses = []excuse{
 
 	{`pilot[^/]*/leave.*/saturated`, []table.Alarm{stuck}, `has not left yet.*health: .*is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
 	{`pilot-disk/(replace-dead|leave)/saturated`, []table.Alarm{stuck, mute}, `health: .*n[45]: has applied nothing for`,
-		passage{"operate/AUTOPILOT.md", "A learner that takes over five election timeouts for one batch of commands counts as stalled"}},
+		passage{"internals/EXCUSES.md", "A learner that takes over five election timeouts for one batch of commands counts as stalled"}},
 	// The learners arrive too late: the autopilot has removed the dead voter, and has demoted another one to keep the number odd.
 	{`pilot-five/replace-dead(-late)?/saturated`, []table.Alarm{stuck}, `health: .*has 3 voters and should have 5; the next promotion needs 2 stable learners`,
 		waitsUnderLoad},
@@ -63,13 +63,13 @@ var excuses = []excuse{
 		`health: .*Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
 		passage{"internals/HOSTS.md", "A rebalance skips the group"}},
 	{`cluster[^/]*/drain/saturated`, []table.Alarm{stuck}, `n2 is not drained.*health: .*n[45]: behind: has applied \d+ of \d+ entries`,
-		passage{"cluster/CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
+		passage{"internals/EXCUSES.md", "Other moves, as for a drain, wait until the load drops."}},
 	{`cluster-disk/drain/saturated`, []table.Alarm{stuck, mute}, `n2 is not drained.*health: .*n[45]: stalled: has applied nothing for`,
-		passage{"cluster/CLUSTER_REFERENCE.md", "a new replica on disk counts as stalled if one batch of its commands takes over five election timeouts"}},
+		passage{"internals/EXCUSES.md", "a new replica on disk counts as stalled if one batch of its commands takes over five election timeouts"}},
 	{`cluster/create/full@voters`, []table.Alarm{lied}, `disk full; not appended`,
 		passage{"service/STATE_ON_DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
 	{`cluster/add/older@newcomer`, []table.Alarm{mute}, `n4 serves no group.*health: $`,
-		passage{"cluster/CLUSTER_REFERENCE.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
+		passage{"internals/EXCUSES.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
 
 	{`(node|pilot|cluster)-disk/(replace|replace-dead|rebuild|leave|drain|drain-dead)/full@voters`, []table.Alarm{stuck},
 		`health: .*copies a snapshot: (0 of 0 bytes|it waits for a snapshot, which the leader fails to take)`,

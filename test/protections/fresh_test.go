@@ -14,7 +14,7 @@ import (
 const (
 	// freshRuns is in how many runs in a row a fresh seed must have findings to count as worse.
 	freshRuns = 5
-	// One fresh seed in worseSeedsOneIn may be worse. docs/LIMITS.md tells users that rate.
+	// One fresh seed in worseSeedsOneIn may be worse. docs/internals/EXCUSES.md states that rate.
 	worseSeedsOneIn = 200
 	// releaseTest has an allowance of its own, so that the seeds of the other tests can't hide a regression.
 	releaseTest = "TestLongLastRelease"

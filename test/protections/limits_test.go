@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
-// This file has the limits of the throttle and the window that docs/LIMITS.md states. The checkers excuse no more.
+// This file has the limits of the throttle and the window that docs/internals/EXCUSES.md states. The checkers excuse no more.
 
 var strictFlag = flag.Bool("strict", false, "don't excuse the known limits of the throttle and the window")
 

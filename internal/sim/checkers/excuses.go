@@ -1,8 +1,8 @@
 package checkers
 
 // Excuse identifies a known limit of the library, because of which the simulator or a randomized history test relaxes a
-// check, or avoids injecting a fault. Each excuse must be described in docs/LIMITS.md, in docs/GUARANTEES.md if it
-// can lose data, or in docs/cluster/CLUSTER_REFERENCE.md if it needs many groups. TestExcusesAreDocumented enforces that.
+// check, or avoids injecting a fault. Each excuse must be described in docs/internals/EXCUSES.md, or in the user's manual
+// if it can lose data, gives a wrong answer or needs an operator. TestExcusesAreDocumented enforces that.
 type Excuse uint8
 
 // Each constant is a known limit for which tests relax a check or avoid a fault. Numbers such as I33 identify the
@@ -125,7 +125,7 @@ func (e Excuse) String() string {
 	return [Excuses]string{
 		LostMajority:       "A majority loses its data",
 		EarlyLoss:          "A voter fails while the group is new",
-		SecondFounding:     "Empty members found a second group",
+		SecondFounding:     "Empty members bootstrap a second group",
 		UnnoticedRollback:  "A rollback goes unnoticed",
 		DamagedState:       "A snapshot is damaged",
 		NobodyMayLead:      "No running voter may lead",
@@ -133,19 +133,19 @@ func (e Excuse) String() string {
 		UnfinishedChange:   "A change of the voters is unfinished",
 		StrictMembers:      "A strict member has missed a change",
 		StateWithheld:      "A restore withholds the state",
-		BelievedStranger:   "A non-member is believed",
+		BelievedStranger:   "A non-member with a certificate lies",
 		HostileLearner:     "A learner is hostile",
 		HiddenClockJump:    "Two jumps of the clocks cancel out",
 		SlowHandover:       "The highest priority does not lead yet",
 		ForeignPace:        "The group speaks the protocol of sofa-jraft",
-		EmptyFounder:       "The founder has lost the existing data",
+		EmptyFounder:       "The member that brought existing data has lost it",
 		LostResult:         "The result of a repeated command is lost",
 		FullDatabase:       "A database has no room",
 		LateVerdict:        "The health report is late",
 		LateBeat:           "A beat of an ended process arrives late",
 		NoSleep:            "A peer exchanges no beats",
 		EarlyCopy:          "A copy runs before a move is known",
-		OldMajority:        "A majority that was given up runs again",
+		OldMajority:        "Members that a recovery has excluded run again",
 		OlderRecovery:      "An earlier release has made the recovery",
 		UnseenReplica:      "A drained Host has lost its disk",
 		ManySilent:         "Processes of a cluster are silent",

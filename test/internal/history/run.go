@@ -24,7 +24,7 @@ type Result struct {
 // Failure is a violation that a checker has found.
 type Failure struct{ Checker, Text string }
 
-// verdictDelay is how long the system's health report may lag behind a fault or a recovery. docs/LIMITS.md bounds
+// verdictDelay is how long the system's health report may lag behind a fault or a recovery. docs/GUARANTEES.md bounds
 // the lag at 9 election timeouts plus some round trips.
 const verdictDelay = 10 * time.Second
 
