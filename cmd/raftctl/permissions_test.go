@@ -764,7 +764,7 @@ var permissions = []permission{
 		f.loseAllDisks()
 	}},
 
-	// The pages about a cluster, and KEY_SPACE.
+	// The pages about a cluster, and the README of the example keyspace.
 	{name: "keep one seed", layer: onCluster, isSample: true, use: (*fleet).keepOneSeed},
 	{name: "retire all first processes", layer: onCluster, use: func(f *fleet) {
 		f.keepOneSeed()

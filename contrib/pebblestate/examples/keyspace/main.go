@@ -1,4 +1,4 @@
-// Keyspace spreads one key space over a fixed number of groups, whose states are on disk. docs/cluster/KEY_SPACE.md explains it.
+// Keyspace spreads one key space over a fixed number of groups, whose states are on disk. README.md explains it.
 package main
 
 import (
@@ -77,6 +77,8 @@ var list = typed.Query(app, "list", func(s *shard, in span) ([]string, error) {
 func groupName(i uint) string   { return fmt.Sprintf("%d-of-%d", i, *groups) }
 func groupOf(key string) string { return groupName(uint(crc32.ChecksumIEEE([]byte(key))) % *groups) }
 
+// readme:end
+
 func routes(c *cluster.Cluster, mux *http.ServeMux) {
 	handle(mux, "PUT /keys/{key}", func(r *http.Request, key string) (string, error) {
 		var value string
@@ -100,8 +102,6 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 	importRoute(c, mux)
 	undeleteRoute(c, mux)
 }
-
-// readme:end
 
 func handle[T any](mux *http.ServeMux, pattern string, f func(r *http.Request, key string) (T, error)) {
 	mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
