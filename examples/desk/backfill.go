@@ -8,8 +8,6 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// readme:begin
-
 // unfilled has the tickets that still lack the new field.
 var unfilled = typed.Index[time.Time](App, "unfilled", tickets, "Since", typed.Where("Mail"), typed.Where("!LowerMail"))
 
@@ -50,5 +48,3 @@ var SetBackfill = typed.Command(App, "set-backfill", func(d *Desk, _ raft.Entry,
 var LeftToBackfill = typed.Query(App, "left-to-backfill", func(d *Desk, _ struct{}) (int, error) {
 	return unfilled.Count(d, typed.Range[time.Time]{}), nil
 })
-
-// readme:end

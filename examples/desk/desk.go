@@ -1,5 +1,5 @@
 // Package desk is the state of a help desk. It shows a listing, and three jobs that are too large for one command: a
-// backfill, a purge and an import. Each has a file of its own, and docs/service/BULK.md explains the jobs.
+// backfill, a purge and an import. Each has a file of its own, and docs/service/INDEXES.md explains the jobs.
 package desk
 
 import (

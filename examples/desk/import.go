@@ -16,8 +16,6 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// readme:begin
-
 type part struct {
 	Source  string
 	Offset  int // how many tickets of the source precede these
@@ -97,5 +95,3 @@ func Import(ctx context.Context, to typed.Target, source string, r io.Reader, pr
 		}
 	}
 }
-
-// readme:end
