@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -32,11 +31,9 @@ func (d *drill) saveCopyBackScript() {
 	if _, err := exec.LookPath("python3"); err != nil {
 		d.Skip("the procedure needs python3")
 	}
-	page, err := os.ReadFile("../../docs/service/POINT_IN_TIME_RECOVERY.md")
+	script, err := os.ReadFile("../../examples/queue/copy-back.py")
 	require.NoError(d, err)
-	script := regexp.MustCompile("(?s)```python\n(.*?)```").FindSubmatch(page)
-	require.NotNil(d, script)
-	fileWith(d.T, d.dir, "copy-back.py", string(script[1]))
+	fileWith(d.T, d.dir, "copy-back.py", string(script))
 }
 
 func TestCopyBackScriptReadsAnEditedFile(t *testing.T) {

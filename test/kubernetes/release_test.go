@@ -55,7 +55,7 @@ func newRelease(t *testing.T, name string) *release {
 	var manual []byte
 	for _, page := range []string{
 		"operate/KUBERNETES", "operate/HELM_TROUBLESHOOTING", "operate/HELM_UNDO", "BACKUPS", "cluster/OPERATE",
-		"service/POINT_IN_TIME_RECOVERY", "service/INSPECT",
+		"service/POINT_IN_TIME_RECOVERY",
 	} {
 		text, err := os.ReadFile("docs/" + page + ".md")
 		require.NoError(t, err)

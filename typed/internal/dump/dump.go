@@ -2,7 +2,7 @@
 //
 // Ordinary values look the same as with encoding/json, and so match the responses of a typical HTTP API. That package
 // is unsuitable here, because it buffers the whole output, hides fields, alters invalid UTF-8, and fails on NaN and on
-// some map keys. docs/service/INSPECT.md lists the differences.
+// some map keys. docs/internals/TYPED.md lists the differences.
 package dump
 
 import (
