@@ -21,6 +21,7 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -191,4 +192,74 @@ func TestEverySettingIsTraced(t *testing.T) {
 	}
 	maps.DeleteFunc(played, func(_ string, yes bool) bool { return yes })
 	require.Empty(t, played, "settings that .ci/traces does not play")
+}
+
+// The following scenarios reach branches of a Replicator that seeds rarely do. They are in this file so that .ci/traces
+// plays them in older commits too.
+
+// A follower needs an entry that fits no message. The leader's log still has that entry, and a snapshot covers it.
+func TestScenarioSnapshotReplacesALargeEntry(t *testing.T) {
+	w := calm(3)
+	w.Limits.TrailingEntries = 10_000
+	playIn(t, w, func(c *Cluster) {
+		l := c.elect()
+		c.elapse(w.Election)
+		f := c.but(l)[0]
+		f.crash(true, 4*w.Election)
+		large := c.writeTo(l, commands{n: 1, bytes: 1000})
+		c.elapse(w.Election)
+		for _, m := range c.but(f) {
+			m.snapshots.MakeRoom()
+		}
+		c.elapse(w.Election)
+		c.swarm.Limits.MaxEntryBytes = 900
+		for _, m := range c.but(f) {
+			m.crash(true, 0)
+		}
+		c.await("the follower installs a snapshot", func() bool {
+			return f.Status.Snapshot.Last.Index >= large.At.Index
+		}, c.now+20*w.Election)
+		c.check(c.leader().Status.First <= large.At.Index, "I35 not vacuous", "the leader has compacted the entry")
+	})
+}
+
+// An empty member waits for the state of a database, which the leader fails to save. The member gets the log instead.
+func TestScenarioEmptyMemberGetsTheLogIfSavesFail(t *testing.T) {
+	w := keepingEntryOne(calm(3))
+	w.Databases = 0b111
+	playIn(t, w, func(c *Cluster) {
+		l := c.elect()
+		c.writeTo(l, commands{n: 2, bytes: w.ValueBytes})
+		c.elapse(w.Election)
+		l.snapshots.MakeRoom()
+		c.elapse(w.Election)
+		for n := range 100 {
+			l.disk.FS.Fail(vfs.OpRename, n+1, vfs.ErrNoSpace)
+		}
+		m := c.but(l)[0]
+		m.loseDisk(raft.Configuration{}, &episode{})
+		c.elapse(20 * w.Election)
+		c.check(m.Status.First == 1 && m.Status.Applied == l.Status.Applied, "I33 convergence",
+			"the empty member has not got the log%s", c.summary())
+		l.disk.FS.ClearFaults()
+	})
+}
+
+// A follower loses the message with the marker of a skip, and so rejects the gap. The leader returns to the marker.
+func TestScenarioFollowerRejectsAGapWithoutItsMarker(t *testing.T) {
+	play(t, 3, func(c *Cluster) {
+		leader, r := c.farBackup()
+		f := c.but(leader)[0]
+		c.filter = func(_, to int, _ []byte) int {
+			skipTo := leader.Status.Configuration.SkipTo.Index
+			awaitsGap := skipTo != 0 && leader.Status.Last.Index < skipTo
+			return int(record.Bit(to != f.Index || !awaitsGap))
+		}
+		c.holdSkip(leader, r)
+		c.check(f.Status.Configuration.SkipTo.Index == 0, "I35 not vacuous", "the follower has the marker")
+		leader.snapshots.Release()
+		c.awaitRestored(r)
+		c.await("the follower catches up", func() bool { return f.Status.Applied == leader.Status.Applied },
+			c.now+10*c.swarm.Election)
+	})
 }
