@@ -1,9 +1,13 @@
 // Package ballotbox does the quorum arithmetic of Raft. A program that runs members does not need to import it: start
 // with package node.
 //
-// It finds out what a quorum has agreed on: the commit index, the winner of an election, and the
-// last heartbeat round that proves leadership. Everything works for simple and for joint
-// configurations (§6: a joint one needs a majority of the old voters and one of the new).
+// Each member has one [BallotBox]. Whenever the leader's LogManager has synced a write's entry, or a Replicator learns
+// that its follower has, [BallotBox.Count] checks whether a majority now has the entry, and then raises the commit index.
+// The BallotBox calls nothing itself: Core.dispatchCommitted in internal/core hands out the committed entries. Package
+// fsm comes next, whose StateMachine applies them.
+//
+// The same quorum rule decides who wins an election, and which heartbeat round proves leadership. In a joint
+// configuration, a quorum is a majority of the old voters and a majority of the new voters (§6).
 //
 // The types have no locks: each is owned by one goroutine.
 package ballotbox

@@ -3,8 +3,9 @@
 // result of [OpenDir] or [OpenMemory], a store from logmanager/boltlog, or your own. The rest of the package serves
 // other packages of this module.
 //
-// [LogManager] is the in-memory view of one group's log that the protocol uses. It collects changes into a [Write] for a
-// store to execute, and tracks which changes are durable.
+// Each member has one [LogManager]. It appends a write's entry to the log in memory, collects the changes into a [Write]
+// for the store to sync, and tracks which entries are durable. Package replicator comes next, and sends the entry to the
+// followers while the store is still writing it.
 //
 // [Segments] keeps the logs and hard states of all groups in one ordered stream of batches, in files of fixed size.
 // Each file is preallocated, and is either filled with zeros or recycled from an old segment. An append therefore

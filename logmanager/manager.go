@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// LogManager is the in-memory view of one member's log that the protocol uses (§5.3). It has all terms and configurations,
-// the newest entries, and the index up to which the log is durable. It does no I/O, but collects changes into a
-// [Write]. The caller gets that from TakeWrite, passes it to a store, and calls Written when it is durable.
+// LogManager manages one member's log (§5.3). It has all terms and configurations in memory, caches the newest entries,
+// and tracks the index up to which the log is durable. It does no I/O, but collects changes into a [Write]. The caller
+// gets the Write from [LogManager.TakeWrite], passes it to a [Store], and calls [LogManager.Written] once it is durable.
 //
 // Only one goroutine uses a LogManager. The entries that it returns are shared, and never change.
 type LogManager struct {
@@ -55,8 +55,8 @@ type inflightWrite struct {
 	agreesUpTo raft.Index
 }
 
-// New returns the LogManager for a stored log and the newest snapshot, which is zero if there is no snapshot. The LogManager
-// caches up to cacheBytes of the newest entries, and all entries that are not durable yet.
+// New returns the LogManager for a stored log and the newest snapshot, which is zero if there is no snapshot. The
+// LogManager caches up to cacheBytes of the newest entries, and all entries that are not durable yet.
 //
 // If the log does not contain the snapshot's last entry, the member crashed after it published the snapshot and
 // before it reset the log. New then resets the log.

@@ -14,7 +14,7 @@ import (
 type Log struct {
 	// manager holds the persistent state of Figure 2: currentTerm, votedFor and the entries.
 	manager *logmanager.LogManager
-	// box holds Figure 2's commitIndex. sofa-jraft calls this the ballot box.
+	// box holds Figure 2's commitIndex.
 	box ballotbox.BallotBox
 	// verified is the last index at which the log is known to match the current leader's. The leader's commit index is
 	// accepted only up to here (§5.3).
