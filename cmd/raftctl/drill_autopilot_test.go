@@ -8,7 +8,7 @@ import (
 )
 
 // TestLongDrillsWithAutopilot follows the same sections of the manual as [TestLongDrills], and
-// the bootstrap in docs/operate/SERVICE.md, with members that have seeds instead of first peers.
+// the bootstrap in docs/operate/DEPLOY.md, with members that have seeds instead of first peers.
 func TestLongDrillsWithAutopilot(t *testing.T) {
 	bin := programs(t)
 	try := func(title string, run func(*drill)) {
