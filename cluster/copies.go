@@ -11,7 +11,7 @@ import (
 )
 
 // A copy of a cluster has the original's addresses in its list of processes. Every process is a member of the directory group,
-// so that group's member decides which addresses may be the original's; see internal/core/copies.go.
+// so that group's member decides which addresses may be the original's; see internal/core/roster/copies.go.
 
 var errAvoided = errors.New("the stored address is not dialed, because this process is new or has moved, and may " +
 	"belong to a copy of the cluster: if that lasts, start the other process with seeds that lead here")

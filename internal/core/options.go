@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/core/roster"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -16,13 +17,7 @@ import (
 
 // Options are the settings of one member. All durations and limits must be positive.
 type Options struct {
-	Cluster string
-	Group   raft.GroupID
-	ID      raft.PeerID
-	// Addr is the address of this process. An address in the configuration takes precedence.
-	Addr string
-	// AddrIsExact is set if the group stores Addr as this member's address, so that a difference proves a move; see copies.go.
-	AddrIsExact bool
+	roster.Identity
 
 	// A follower that loses its leader campaigns after one to two times ElectionTimeout.
 	ElectionTimeout   time.Duration
@@ -33,27 +28,10 @@ type Options struct {
 	// Links reports which peer processes are alive. It is nil unless the member runs in a node.Host; see quiescence.go.
 	Links *liveness.Links
 
-	// Foreign is set if the group includes members of another Raft library; see compatibility.go.
-	Foreign bool
 	// CheckPeer, if set, rejects a peer that another Raft library's format can't represent. It keeps the group
 	// compatible with that library.
 	CheckPeer func(raft.Peer) error
 
-	// Peers is the member list given at startup. It may be older or newer than the configuration in the log.
-	// Peers.Origin identifies the group.
-	Peers raft.Configuration
-	// Origin, if nonzero, restricts which group this member may join while it has no data. It must equal the group's
-	// origin, a checksum of the group's initial peers.
-	Origin uint32
-	// NeverFounds is set if this member never bootstraps a group, and so can't have created a duplicate group by
-	// accident. While it has no data, its vote in the group's first election counts only if all voters agree.
-	NeverFounds bool
-	// StrictMembership makes this member reject any leader or candidate that it can't confirm to be a voter. It has no
-	// effect while the member has no data; see unknown_peers.go.
-	StrictMembership bool
-	// Witness is set if this member has no state machine; see witness.go. A witness has no Version or Schema, and
-	// CatchUpBytes limits the log that it keeps for the other voters.
-	Witness bool
 	// Checkpoint tells a restarted witness which entries it may discard. It is the last [Status.Checkpoint] that was
 	// saved to disk, or zero.
 	Checkpoint WitnessCheckpoint
@@ -186,6 +164,7 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	c.o.SuspicionTimeout = t.Suspicion
 	c.wall.Retime(t.Election)
 	c.times = newTimes(&c.o)
+	c.known.Retime(t.Election, t.Heartbeat, c.times.contact, c.times.removedPause)
 	c.detector.retime(now, &c.o, &c.times, c.drawTimeout())
 	if c.candidacy.reason == noLeader {
 		c.askWithin(c.drawTimeout())
@@ -284,28 +263,16 @@ type times struct {
 	contact time.Duration
 	// clockMemory is how long a voter's reported wall clock time is remembered. It outlasts a restart of the voter.
 	clockMemory time.Duration
-	// outsiderTerm rate-limits how often messages from non-voters can make this leader step down. It keeps a faulty
-	// peer from causing constant elections.
-	outsiderTerm time.Duration
 	// saveAgain is the minimum time between two snapshots that followers request. It keeps a faulty peer from causing
 	// constant snapshots.
 	saveAgain time.Duration
 
-	// mismatch is how long a peer from another group stays in Status.MismatchedPeers after its last message. It spans
-	// at least two vote requests, so a peer that keeps campaigning stays listed.
-	mismatch time.Duration
 	// recovery is how long this member remembers being told that it has missed a forced recovery of the group. It
 	// outlasts the pause between pre-vote requests, whose replies repeat the news.
 	recovery time.Duration
 	// refusedRecovery is how long voters refuse a recovered member before it reports them. A longer log that is recovered too
 	// wins sooner.
 	refusedRecovery time.Duration
-	// peerCheck is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
-	// would have answered by then, or elected a leader. An empty member waits as long for an answer from Options.Peers.
-	peerCheck time.Duration
-	// search is how long a peer must be silent before this member tries alternative addresses for it, and also the time
-	// between attempts. The wait keeps a healthy group from dialing outdated addresses.
-	search time.Duration
 	// move is how long a membership change waits for voters to answer at their new addresses. It allows for a name
 	// lookup, a connection and a few retries, but is short because an operator is waiting.
 	move time.Duration
@@ -366,16 +333,12 @@ func newTimes(o *Options) times {
 		successor:         10 * election,
 		autoTransferPause: 10 * election,
 
-		contact:      2 * election,
-		clockMemory:  10 * election,
-		outsiderTerm: 10 * election,
-		saveAgain:    10 * election,
+		contact:     2 * election,
+		clockMemory: 10 * election,
+		saveAgain:   10 * election,
 
-		mismatch:  5 * election,
-		recovery:  30 * election,
-		peerCheck: 4 * election,
-		search:    election / 2,
-		move:      5 * election,
+		recovery: 30 * election,
+		move:     5 * election,
 
 		refusedRecovery: 10 * election,
 

@@ -54,14 +54,16 @@ func TestEmptyMemberReportsNoMismatchForLostAnswers(t *testing.T) {
 			a, empty := c.elect("a"), c.member("c")
 			a.propose("x")
 			c.settle()
+			hasAsked := false
 			c.lose = func(m *raft.Message) bool {
+				hasAsked = hasAsked || (m.From == "c" && only[*message.AskMembers](m))
 				_, isAnswer := m.Body.(*message.Members)
 				return isAnswer
 			}
 			empty.restartAt("c:1", peersOf("b")...)
 			empty.wipe()
 			c.pass(testHeartbeat)
-			require.NotZero(t, empty.originCheck.askedAt)
+			require.True(t, hasAsked)
 
 			interrupt(c)
 

@@ -17,10 +17,10 @@ var autopilotScripted = []mutant{
 		{"a.ordered = given", "a.ordered = true"}}},
 	{"an empty machine believes any caller", "internal/operate/discovery/agent.go", [][2]string{
 		{"c.settled() && a.isSeedOf(&c)", "c.settled()"}}},
-	{"an empty member follows any leader", "internal/core/group_identity.go", [][2]string{
-		{"cmp.Or(c.configuration().Origin, c.o.Origin)", "cmp.Or(c.configuration().Origin)"}}},
-	{"a founder drops its first peers for any leader", "internal/core/founding.go",
-		[][2]string{{"c.o.Origin != 0 && c.o.Origin != originOf(m.Body)", "false"}}},
+	{"an empty member follows any leader", "internal/core/roster/group_identity.go", [][2]string{
+		{"cmp.Or(v.configuration().Origin, v.o.Origin)", "cmp.Or(v.configuration().Origin)"}}},
+	{"a founder drops its first peers for any leader", "internal/core/roster/second_founding.go",
+		[][2]string{{"v.o.Origin != 0 && v.o.Origin != originOf(m.Body)", "false"}}},
 	{"groups of different origins exchange cards", "internal/operate/discovery/card.go", [][2]string{
 		{"r.Origin != than.Origin", "false"}}},
 	{"a removed member rejoins", "internal/operate/discovery/agent.go", [][2]string{
@@ -31,8 +31,8 @@ var autopilotScripted = []mutant{
 	{"a member that was taken for dead stays out",
 		"internal/operate/discovery/removal.go", [][2]string{
 			{"list = append(list, Departure{p.ID, index})", "_ = p"}}},
-	{"the addresses from which members call are not tried", "internal/core/addresses.go", [][2]string{
-		{"c.addresses.SetHints(hints)", ""}}},
+	{"the addresses from which members call are not tried", "internal/core/roster/addresses.go", [][2]string{
+		{"v.addresses.SetHints(hints)", ""}}},
 	{"seeds don't introduce members that have moved",
 		"internal/operate/discovery/agent.go", [][2]string{
 			{"return lost(c) && lost(other) &&", "return false && lost(c) &&"}}},

@@ -45,14 +45,14 @@ var carelessDefects = []carelessDefect{
 	{mutant{"careless: a port beyond loopback serves plain text", "internal/net/mesh/listener.go", [][2]string{
 		{"o.TLS != nil || o.plaintext ||", "true ||"}}},
 		ownColumns, "open-port-.*", "leaked"},
-	{mutant{"careless: a copy dials the original", "internal/core/copies.go", [][2]string{
-		{"case c.move.isConfirmed:", "case true:"}}},
+	{mutant{"careless: a copy dials the original", "internal/core/roster/copies.go", [][2]string{
+		{"case v.move.isConfirmed:", "case true:"}}},
 		ownColumns, "clone-of-.*|clone-during-outage", "wrong|down"},
 	{mutant{"careless: a copy of a cluster sends requests to the original", "cluster/roster.go", [][2]string{
 		{"if c.avoids(p) {", "if false {"}}},
 		[]string{"cluster"}, "clone-of-one", "wrong"},
-	{mutant{"careless: an empty member joins another deployment", "internal/core/group_identity.go", [][2]string{
-		{"case c.mayBeOtherDeployment(m):", ""}}},
+	{mutant{"careless: an empty member joins another deployment", "internal/core/roster/group_identity.go", [][2]string{
+		{"case v.mayBeOtherDeployment(m):", ""}}},
 		[]string{"node", "host", "host-with-peers"}, "recycled-address", "wrong"},
 	{mutant{"careless: a backup has only what its member has applied", "node/backup.go", [][2]string{
 		{"_, err := n.replica.Reader.Read(ctx, o); err != nil", "err := error(nil); err != nil"}}},

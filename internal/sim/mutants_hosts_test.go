@@ -52,16 +52,16 @@ var hostScripted = []mutant{
 	{"on a host, the commit index is announced twice", "internal/core/fast_paths.go", [][2]string{
 		{"p.toldAhead = commit", ""}}},
 	{"on a host, liveness acknowledges entries", "internal/core/quiescence.go", [][2]string{
-		{"\tc.keepContact(p.ID)\n",
-			"\tc.keepContact(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
+		{"\tc.roster().KeepContact(p.ID)\n",
+			"\tc.roster().KeepContact(p.ID)\n\tp.OnAccepted(asLeader{c}, max(p.Match(), p.Next()-1))\n\tc.countCommit()\n"}}},
 	{"on a host, a leader sleeps without a quorum", "internal/core/quiescence.go", [][2]string{
 		{"objects) && c.liveQuorum() &&", "objects) &&"}}},
 	{"on a host, a leader sleeps while a follower lags", "internal/core/quiescence.go", [][2]string{
 		{"p.Match() < last || p.applied < last || p.State() != replicator.Replicate ||", "last == 0 ||"}}},
 	{"on a host, a leader sleeps on a lost probe", "internal/core/quiescence.go", [][2]string{
 		{" || p.State() != replicator.Replicate ||", " ||"}}},
-	{"on a host, former members keep a group busy", "internal/core/unknown_peers.go", [][2]string{
-		{"pause = c.times.removedPause", "_ = pause"}}},
+	{"on a host, former members keep a group busy", "internal/core/roster/unknown_peers.go", [][2]string{
+		{"pause = v.times.removedPause", "_ = pause"}}},
 	{"on a host, a follower waits for heartbeats for ever", "internal/core/quiescence.go", [][2]string{
 		{"case !b.agreed:", "case false:"}}},
 	{"on a host, an empty member agrees to an old offer of sleep", "internal/core/quiescence.go",

@@ -26,7 +26,7 @@ var nodeMutants = []mutant{
 		{"waits := r.opts", "waits := false && r.opts"}}},
 	{"a stopping leader ignores its followers' commands", "internal/engine/replica/stop_handover.go", [][2]string{
 		{"ok && b.Seq != 0 {", "ok && b.Seq != 0 && false {"}}},
-	{"a contradicted survivor installs the leader's snapshot", "internal/core/surviving_writes.go", [][2]string{
+	{"a contradicted survivor installs the leader's snapshot", "internal/core/roster/surviving_writes.go", [][2]string{
 		{"recovery, isApart}", "recovery, isApart && false}"}}},
 	{"a gap is appended before a quorum can append it", "internal/core/index_skip.go", [][2]string{
 		{"return id == c.o.ID ||", "return true ||"}}},

@@ -9,9 +9,9 @@ var recoveryScripted = []mutant{
 	{"a recovered voter counts the entry of its recovery", severalRecoveriesFile, [][2]string{
 		{"v.last, v.beforeRecovery, v.ledApart = c.log.LastLed(), c.log.LastLed(),", "v.ledApart ="}}},
 
-	{"the only voter follows an unknown leader", "internal/core/unknown_peers.go", [][2]string{{"c.endPeerCheck(false)", ""}}},
-	{"the only voter refuses a recovery although it lacks its state", "internal/core/unknown_peers.go", [][2]string{
-		{"if !c.log.LacksState() {\n\t\tc.endPeerCheck", "if true {\n\t\tc.endPeerCheck"}}},
+	{"the only voter follows an unknown leader", "internal/core/roster/unknown_peers.go", [][2]string{{"v.endPeerCheck(false)", ""}}},
+	{"the only voter refuses a recovery although it lacks its state", "internal/core/roster/unknown_peers.go", [][2]string{
+		{"if !v.log.LacksState() {\n\t\tv.endPeerCheck", "if true {\n\t\tv.endPeerCheck"}}},
 	{"a leader without state makes itself the only voter", "internal/core/damaged_snapshot.go", [][2]string{
 		{"return !c.log.LacksState()\n", "return true\n"}}},
 	{"a leader forgets which voter lacks its state", "internal/core/damaged_snapshot.go", [][2]string{
@@ -48,7 +48,7 @@ var coreTestMutants = []mutant{
 	{"a recovery forgets a diverged survivor", "internal/core/forced_recovery.go", [][2]string{
 		{"message.VerificationAfterRecovery(c.configuration(), voters, c.o.ID)", "raft.Verification{}"}}},
 	{"a refused command frees no space", "internal/core/hooks.go", [][2]string{{"c.compactAfterRefusal()", ""}}},
-	{"a lost first leader is not told of its removal", "internal/core/group_identity.go", [][2]string{
+	{"a lost first leader is not told of its removal", "internal/core/roster/group_identity.go", [][2]string{
 		{"Removed: mayBeOwn &&", "Removed: false &&"}}},
 	{"a reset to a damaged snapshot is acknowledged at once", "internal/core/raftlog/figure2_log.go", [][2]string{
 		{"l.awaitResetToDamaged(start.Last)", ""}}},

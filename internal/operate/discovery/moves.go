@@ -12,7 +12,7 @@ import (
 // A clone of a member also looks like an address change, and would let the member vote twice. So a machine at a new
 // address contacts its old address. If the original replies there, the clone stops advertising its address.
 //
-// A clone of the whole group must not contact the original at all (internal/core/copies.go). So a machine that has moved calls
+// A clone of the whole group must not contact the original at all (internal/core/roster/copies.go). So a machine that has moved calls
 // no configured address, not even its own, until its seeds have led it to a member that has not moved.
 
 // Hints returns the members that advertise an address other than their configured one, each with its new address. It also

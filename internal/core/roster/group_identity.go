@@ -1,9 +1,9 @@
-package core
+package roster
 
 import (
 	"cmp"
 	"errors"
-	"hash/fnv"
+	"math"
 	"slices"
 	"time"
 
@@ -37,34 +37,12 @@ import (
 
 var errSuperseded = errors.New("this member bootstrapped its group a second time, and the original group still exists")
 
-// adoptLife assigns a unique ID to a group that an early release or another library has stored without one, and reports
-// whether it did. It waits until all members have the current configuration, so that none still holds an ID proposed by an
-// earlier leader.
-func (c *Core) adoptLife() bool {
-	conf := c.configuration()
-	lags := func(p *follower) bool { return p.Match() < conf.Index }
-	if conf.Life != 0 || slices.ContainsFunc(c.peers(), lags) || c.o.Foreign {
-		return false
-	}
-	next := conf.Clone()
-	next.Life = c.log.FormerLife()
-	if next.Life == 0 {
-		// Derive the group's ID from the voters' data directory IDs. They rarely change, so a later leader that repeats
-		// this usually gets the same ID.
-		sum := fnv.New64a()
-		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
-		next.Life = sum.Sum64()&^raftlog.LifeBits | raftlog.LifeAdopted
-	}
-	c.appendConfiguration(next)
-	return true
-}
-
 // The functions below add the group's identity to outgoing messages, and check it in incoming ones.
 
-// identify adds the group's identity to a message. Until the group's random ID is known to be committed, it may change,
+// Identify adds the group's identity to a message. Until the group's random ID is known to be committed, it may change,
 // so only leaders and candidates send it.
-func (c *Core) identify(m *raft.Message) {
-	conf, asks := c.configuration(), c.role == Leader
+func (v *View) Identify(m *raft.Message) {
+	conf, asks := v.configuration(), v.leads()
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:
 		b.Origin = conf.Origin
@@ -77,11 +55,11 @@ func (c *Core) identify(m *raft.Message) {
 		_, located := m.Body.(*message.Located)
 		_, members := m.Body.(*message.Members)
 		if located || members || originOf(m.Body) != 0 || senderAddr(m.Body) != "" {
-			e.Incarnation = c.log.Incarnation()
+			e.Incarnation = v.log.Incarnation()
 		}
 		_, e.Member = conf.Peer(m.To)
 		e.Recovered = uint64(conf.Recovery.Term)
-		e.Tentative = c.log.TentativeFrom() != 0
+		e.Tentative = v.log.TentativeFrom() != 0
 		if asks || !e.Tentative {
 			e.Life = conf.Life
 		}
@@ -106,8 +84,8 @@ func originOf(body raft.Body) uint32 {
 	return 0
 }
 
-// claimsToLead reports whether m is an AppendEntries, Heartbeat or InstallSnapshot, which only a leader sends.
-func claimsToLead(m *raft.Message) bool {
+// ClaimsToLead reports whether m is an AppendEntries, Heartbeat or InstallSnapshot, which only a leader sends.
+func ClaimsToLead(m *raft.Message) bool {
 	switch m.Body.(type) {
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot:
 		return true
@@ -117,19 +95,19 @@ func claimsToLead(m *raft.Message) bool {
 
 // checkIdentity returns false if m must be dropped, because it may come from a different group with the same name. A
 // member without a group may join the sender's group.
-func (c *Core) checkIdentity(m *raft.Message) bool {
+func (v *View) checkIdentity(m *raft.Message) bool {
 	hello, _ := m.Body.(*message.Hello)
 	switch {
-	case c.withholdsLife(m):
-		c.answerAt(m, &message.Hello{})
+	case v.withholdsLife(m):
+		v.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
-		c.noteMismatch(m.From)
-	case c.mayBeOtherDeployment(m):
-	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
-		c.onMismatch(m)
+		v.noteMismatch(m.From)
+	case v.mayBeOtherDeployment(m):
+	case v.otherOrigin(m) && !v.dropFirstPeers(m), v.otherLife(m):
+		v.onMismatch(m)
 	default:
-		if len(c.mismatches) > 0 && m.Envelope.Life != 0 && m.Envelope.Life == c.log.Life() {
-			c.forgetMismatch(m.From)
+		if len(v.mismatches) > 0 && m.Envelope.Life != 0 && m.Envelope.Life == v.log.Life() {
+			v.forgetMismatch(m.From)
 		}
 		return true
 	}
@@ -140,11 +118,11 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 // member that already has a group must then request the ID, and check it before following the leader.
 //
 // Only release 15 needs this for heartbeats, which it sends like that to a peer that it has not heard lately.
-func (c *Core) withholdsLife(m *raft.Message) bool {
+func (v *View) withholdsLife(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.Heartbeat:
 	case *message.AppendEntries:
-		if b.Probe == 0 && m.From == c.leader && m.Term == c.term() {
+		if b.Probe == 0 && m.From == v.member.Leader() && m.Term == v.log.Term() {
 			// The leader's identity was already checked, when this member accepted its first AppendEntries of this
 			// term.
 			return false
@@ -153,78 +131,57 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 		return false
 	}
 	return m.Envelope.Revision == envelope.Revision0 && m.Envelope.Understands > envelope.Revision0 &&
-		(c.log.Founded() || c.log.Life() != 0)
+		(v.log.Founded() || v.log.Life() != 0)
 }
 
-// onHello handles a follower's request for a heartbeat. Followers ask in order to check the leader's group ID, or to
-// wake the leader of an idle group.
-func (c *Core) onHello(from raft.PeerID) {
-	c.onHeartbeatRequest(from)
-	if p := c.peer(from); p != nil {
-		p.waits = true
-	}
-}
-
-// answerHello sends a heartbeat to a follower that has requested one. It also repeats a pending AppendEntries probe,
-// which the follower may have dropped.
-func (c *Core) answerHello(p *follower) {
-	if !p.waits {
-		return
-	}
-	p.waits = false
-	c.sendHeartbeat(p)
-	p.RepeatProbe()
-}
-
-func (c *Core) otherOrigin(m *raft.Message) bool {
-	theirs, own := originOf(m.Body), cmp.Or(c.configuration().Origin, c.o.Origin)
+func (v *View) otherOrigin(m *raft.Message) bool {
+	theirs, own := originOf(m.Body), cmp.Or(v.configuration().Origin, v.o.Origin)
 	return theirs != 0 && own != 0 && theirs != own
 }
 
 // otherLife reports whether the random group ID in m shows that the sender is in a different group. A directory of an
 // early release or of another library has no such ID. So a missing ID is a mismatch only if the group with the ID was
 // bootstrapped without the member that lacks it.
-func (c *Core) otherLife(m *raft.Message) bool {
-	theirs, own := m.Envelope.Life, c.log.Life()
+func (v *View) otherLife(m *raft.Message) bool {
+	theirs, own := m.Envelope.Life, v.log.Life()
 	switch {
 	case theirs == own:
 		return false
 	case own == 0:
-		return theirs&raftlog.LifeFounded != 0 && theirs != c.log.FormerLife() && originOf(m.Body) != 0 &&
-			c.isMember() && c.voteStatus(c.o.ID) != unlisted &&
-			!c.configuration().Counts(m.From, m.Envelope.Incarnation)
+		return theirs&raftlog.LifeFounded != 0 && theirs != v.log.FormerLife() && originOf(m.Body) != 0 &&
+			v.isMember() && !v.isUnlisted() &&
+			!v.configuration().Counts(m.From, m.Envelope.Incarnation)
 	case theirs == 0:
-		return c.loneFounder() && claimsToLead(m) && originOf(m.Body) != 0 &&
-			!c.log.EverVoter(m.From) && !c.predatesRecovery(m.From)
+		return v.loneFounder() && ClaimsToLead(m) && originOf(m.Body) != 0 &&
+			!v.log.EverVoter(m.From) && !v.predatesRecovery(m.From)
 	}
-	return c.log.TentativeFrom() == 0
+	return v.log.TentativeFrom() == 0
 }
 
 // dropTentativeLife truncates the entries of a failed bootstrap. They are recognized by an uncommitted group ID that
 // differs from the leader's ID for the group in m. The AppendEntries consistency check can miss them, because their
 // terms and indexes may match the leader's.
-func (c *Core) dropTentativeLife(m *raft.Message) {
-	if m.Envelope.Life == 0 || m.Envelope.Life == c.log.Life() || !claimsToLead(m) {
+func (v *View) dropTentativeLife(m *raft.Message) {
+	if m.Envelope.Life == 0 || m.Envelope.Life == v.log.Life() || !ClaimsToLead(m) {
 		return
 	}
-	if from := c.log.TentativeFrom(); from != 0 {
-		c.becomeFollower(c.term(), "", nil)
-		c.dropHeldMessages()
-		c.log.Discard(from)
+	if from := v.log.TentativeFrom(); from != 0 {
+		v.member.StepDown(v.log.Term(), nil)
+		v.member.Discard(from)
 	}
 }
 
 // onMismatch handles a message from another group of the same name. It records the mismatch, and
 // tells the sender.
-func (c *Core) onMismatch(m *raft.Message) {
+func (v *View) onMismatch(m *raft.Message) {
 	// The sender may only have an uncommitted group ID from a failed bootstrap of this group.
-	mayBeOwn := m.Envelope.Tentative && !c.otherOrigin(m)
-	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.log.Founded() {
+	mayBeOwn := m.Envelope.Tentative && !v.otherOrigin(m)
+	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && v.log.Founded() {
 		// The sender may be trying to bootstrap a group that already exists. Send a refusal, which blocks the
 		// bootstrap. If the request were just dropped, members without data could form a second group.
-		c.noteRefusedCandidate(m.From)
-		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term, Removed: mayBeOwn && c.log.HasRemoved(m.From, b.Last)})
-		if b.Last == firstPeersOnly && c.leader != "" {
+		v.member.RefusedCandidate(m.From)
+		v.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term, Removed: mayBeOwn && v.log.HasRemoved(m.From, b.Last)})
+		if b.Last == FirstPeersOnly && v.member.Leader() != "" {
 			// Don't report a group mismatch. The sender merely restarted with an empty disk and an updated peer list,
 			// and will follow our leader.
 			return
@@ -234,15 +191,15 @@ func (c *Core) onMismatch(m *raft.Message) {
 		// Don't report a group mismatch. The sender will follow our leader, unless it was removed.
 		return
 	}
-	c.noteMismatch(m.From)
-	if originOf(m.Body) != 0 && !c.o.Foreign {
-		c.answerAt(m, &message.Hello{Mismatched: true})
+	v.noteMismatch(m.From)
+	if originOf(m.Body) != 0 && !v.o.Foreign {
+		v.answerAt(m, &message.Hello{Mismatched: true})
 	}
-	if c.meetsOldGroup(m) {
+	if v.meetsOldGroup(m) {
 		// This member has accidentally bootstrapped a duplicate group, and must never lead again. Step down, and change
 		// the data directory ID. That invalidates the member's vote even after a restart, but keeps its log.
-		c.becomeFollower(c.term(), "", errSuperseded)
-		c.renewIncarnation()
+		v.member.StepDown(v.log.Term(), errSuperseded)
+		v.member.RenewIncarnation()
 	}
 }
 
@@ -255,20 +212,31 @@ type mismatch struct {
 // maxMismatches limits how many peers a member remembers as belonging to another group with the same name.
 const maxMismatches = 16
 
-func (c *Core) noteMismatch(id raft.PeerID) {
-	c.forgetMismatch(id)
-	newest := c.mismatches[max(len(c.mismatches)+1-maxMismatches, 0):]
-	c.mismatches = append(newest, mismatch{id, c.now})
+func (v *View) noteMismatch(id raft.PeerID) {
+	v.forgetMismatch(id)
+	newest := v.mismatches[max(len(v.mismatches)+1-maxMismatches, 0):]
+	v.mismatches = append(newest, mismatch{id, v.now})
 }
 
-func (c *Core) forgetMismatch(id raft.PeerID) {
-	c.mismatches = slices.DeleteFunc(c.mismatches, func(m mismatch) bool { return m.id == id })
+func (v *View) forgetMismatch(id raft.PeerID) {
+	v.mismatches = slices.DeleteFunc(v.mismatches, func(m mismatch) bool { return m.id == id })
 }
 
-// mismatchedPeers returns, in sorted order, the recent senders that belong to a different group with the same name.
-func (c *Core) mismatchedPeers() (list []raft.PeerID) {
-	for _, m := range c.mismatches {
-		if c.now-m.heardAt < c.times.mismatch {
+// WarningEnd returns when the next peer leaves [View.MismatchedPeers]. A sleeping member must wake then, to update its status.
+func (v *View) WarningEnd() time.Duration {
+	at := time.Duration(math.MaxInt64)
+	for _, m := range v.mismatches {
+		if end := m.heardAt + v.times.mismatch; end > v.now {
+			at = min(at, end)
+		}
+	}
+	return at
+}
+
+// MismatchedPeers returns, in sorted order, the recent senders that belong to a different group with the same name.
+func (v *View) MismatchedPeers() (list []raft.PeerID) {
+	for _, m := range v.mismatches {
+		if v.now-m.heardAt < v.times.mismatch {
 			list = append(list, m.id)
 		}
 	}

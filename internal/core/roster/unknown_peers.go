@@ -1,4 +1,4 @@
-package core
+package roster
 
 import (
 	"slices"
@@ -29,91 +29,91 @@ import (
 // added, or its disk was replaced. The other has lost its disk, and the part of the log that it has received so far
 // lists it as the only voter, so it has nobody to ask.
 
-// authorize reports whether m's sender is allowed to send m, and drops m if not. Messages from earlier terms are
+// Authorize reports whether m's sender is allowed to send m, and drops m if not. Messages from earlier terms are
 // harmless and pass, so that their senders learn the current term.
-func (c *Core) authorize(m *raft.Message) bool {
-	if m.Term < c.term() {
+func (v *View) Authorize(m *raft.Message) bool {
+	if m.Term < v.log.Term() {
 		return true
 	}
-	reach := max(c.term(), enoughTerms) + maxTermStep
+	reach := max(v.log.Term(), EnoughTerms) + MaxTermStep
 	switch m.Body.(type) {
 	case *message.RequestVote: // onRequestVote checks the sender, so that it can tell a removed member of its removal
-		return m.Term <= reach || c.dropMessage(m.From, "its term is too far above the current one")
+		return m.Term <= reach || v.DropMessage(m.From, "its term is too far above the current one")
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.TimeoutNow:
-		switch leads := c.leader == m.From; {
-		case m.Term == c.term() && c.leader != "" && !leads: // a term has one leader (§5.2)
-			return c.dropMessage(m.From, "it claims to lead a term that has another leader")
+		switch leads := v.member.Leader() == m.From; {
+		case m.Term == v.log.Term() && v.member.Leader() != "" && !leads: // a term has one leader (§5.2)
+			return v.DropMessage(m.From, "it claims to lead a term that has another leader")
 		// Accept the current leader even if it was removed, so that it can finish transferring leadership.
-		case m.Term == c.term() && leads:
+		case m.Term == v.log.Term() && leads:
 		default:
-			c.checkUnknownPeer(m)
-			if !c.acceptsAsVoter(m.From) {
-				return c.dropMessage(m.From, "it claims to lead, but is not a voter of the group")
+			v.checkUnknownPeer(m)
+			if !v.AcceptsAsVoter(m.From) {
+				return v.DropMessage(m.From, "it claims to lead, but is not a voter of the group")
 			}
 		}
 	default:
-		if m.Term == c.term() || c.configuration().Index == 0 || c.knownVoter(m.From) {
+		if m.Term == v.log.Term() || v.configuration().Index == 0 || v.KnownVoter(m.From) {
 			break
 		}
-		if !c.mayRaiseTerm(m.From) {
-			return c.dropMessage(m.From, "it names a later term, but has no vote")
+		// A peer that is being added may have a later term from its past, and accepts no entries until the group has reached it.
+		if !v.member.Keeps(m.From) || !v.MayEndTerm() {
+			return v.DropMessage(m.From, "it names a later term, but has no vote")
 		}
-		c.outsiderTermAt = c.now + c.times.outsiderTerm
-		reach = c.term() + maxTermStep
+		reach = v.log.Term() + MaxTermStep
 	}
 	if m.Term > reach {
 		// Cap the increase of the term, in case the message is faulty. If its term is genuine, later messages close the
 		// gap.
-		c.becomeFollower(reach, "", errHigherTerm)
-		return c.dropMessage(m.From, "its term is too far above the current one")
+		v.member.StepDown(reach, ErrHigherTerm)
+		return v.DropMessage(m.From, "its term is too far above the current one")
 	}
 	return true
 }
 
-// mayRaiseTerm reports whether a message from a non-voter may end the current term. Only a peer that this leader is
-// adding to the group may do so. Such a peer may have a later term from its past, and accepts no entries until the
-// group has reached that term.
-func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
-	leaves := func(l leaver) bool { return l.peer.ID == from }
-	return c.peer(from) != nil && !slices.ContainsFunc(c.leading.leavers, leaves) &&
-		c.now >= c.outsiderTermAt
+// MayEndTerm reports whether a peer without a vote may now make this leader step down, and if so, begins the next pause.
+func (v *View) MayEndTerm() bool {
+	if v.now < v.outsiderTermAt {
+		return false
+	}
+	v.outsiderTermAt = v.now + v.times.outsiderTerm
+	return true
 }
 
 const (
 	// These limits keep a faulty message from raising the term to its maximum, 1<<62. One message may add at most
-	// maxTermStep, which is enough for the jump that [Core.ResetPeers] causes. As an exception, a voter's message may
-	// set any term up to enoughTerms+maxTermStep. A member that is further behind catches up over several messages,
+	// MaxTermStep, which is enough for the jump that [View.ResetPeers] causes. As an exception, a voter's message may
+	// set any term up to EnoughTerms+MaxTermStep. A member that is further behind catches up over several messages,
 	// whereas a fixed limit would lock it out permanently.
-	enoughTerms = 1 << 61
-	maxTermStep = 1 << 24
+	EnoughTerms = 1 << 61
+	MaxTermStep = 1 << 24
 )
 
-// knownVoter reports whether a peer is a voter in the newest known configuration. The last committed configuration
+// KnownVoter reports whether a peer is a voter in the newest known configuration. The last committed configuration
 // counts too, because an uncommitted change may be rolled back. But it is ignored if several changes follow it, which
 // shows that the commit index is stale after a restart.
-func (c *Core) knownVoter(id raft.PeerID) bool {
-	conf := c.configuration()
-	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
+func (v *View) KnownVoter(id raft.PeerID) bool {
+	conf := v.configuration()
+	if newest, _ := v.NewestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
 		return true
 	}
-	before, committed := conf, c.log.ConfigurationAt(c.log.Commit())
+	before, committed := conf, v.log.ConfigurationAt(v.log.Commit())
 	for before.Index > committed.Index && before.SameMembers(conf) {
 		// Step back past configurations with the same members. Every new leader appends one.
-		before = c.log.ConfigurationAt(before.Index - 1)
+		before = v.log.ConfigurationAt(before.Index - 1)
 	}
-	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
+	return before.SameMembers(committed) && committed.IsVoter(id) && !v.predatesRecovery(id)
 }
 
 // isUnknownPeer reports whether id is not a known voter. It returns false if this member can't tell who the voters are.
-func (c *Core) isUnknownPeer(id raft.PeerID) bool {
-	conf := c.configuration()
-	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.voteStatus(c.o.ID).suspended()
-	return c.log.Founded() && !nobodyToAsk && !c.knownVoter(id) && !c.o.Foreign && !c.log.Portable()
+func (v *View) isUnknownPeer(id raft.PeerID) bool {
+	conf := v.configuration()
+	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && v.isUnlisted()
+	return v.log.Founded() && !nobodyToAsk && !v.KnownVoter(id) && !v.o.Foreign && !v.log.Portable()
 }
 
-// acceptsAsVoter reports whether a peer may lead this member, or ask for its vote.
-func (c *Core) acceptsAsVoter(id raft.PeerID) bool {
-	return !c.isUnknownPeer(id) || c.acceptsUnknownPeer(id)
+// AcceptsAsVoter reports whether a peer may lead this member, or ask for its vote.
+func (v *View) AcceptsAsVoter(id raft.PeerID) bool {
+	return !v.isUnknownPeer(id) || v.acceptsUnknownPeer(id)
 }
 
 // Refused describes a peer whose message was refused, and why.
@@ -122,15 +122,15 @@ type Refused struct {
 	Why  string
 }
 
-// maxRefused limits how many rejected messages, each with its sender and reason, are kept for the status.
-const maxRefused = 16
+// MaxRefused limits how many rejected messages, each with its sender and reason, are kept for the status.
+const MaxRefused = 16
 
-// dropMessage records an ignored message's sender and reason, for display in the status. It sends no answer, and
+// DropMessage records an ignored message's sender and reason, for display in the status. It sends no answer, and
 // returns false.
-func (c *Core) dropMessage(from raft.PeerID, why string) bool {
-	c.refusals++
-	if r := (Refused{from, why}); len(c.refused) < maxRefused && !slices.Contains(c.refused, r) {
-		c.refused = append(c.refused, r)
+func (v *View) DropMessage(from raft.PeerID, why string) bool {
+	v.refusals++
+	if r := (Refused{from, why}); len(v.refused) < MaxRefused && !slices.Contains(v.refused, r) {
+		v.refused = append(v.refused, r)
 	}
 	return false
 }
@@ -167,163 +167,176 @@ type toldConfiguration struct {
 	term raft.Term
 }
 
-// newestKnown returns the current configuration, or a newer one that a voter has sent. Terms are compared first, as
+// NewestKnown returns the current configuration, or a newer one that a voter has sent. Terms are compared first, as
 // for logs (§5.4.1), because a deposed leader may have appended a configuration at any index.
-func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
-	own, told := c.log.ConfigurationID(), raft.LogID{Term: c.told.term, Index: c.told.Index}
+func (v *View) NewestKnown() (*raft.Configuration, raft.LogID) {
+	own, told := v.log.ConfigurationID(), raft.LogID{Term: v.told.term, Index: v.told.Index}
 	if own.Less(told) {
-		return &c.told.Configuration, told
+		return &v.told.Configuration, told
 	}
-	return c.configuration(), own
+	return v.configuration(), own
 }
 
 // acceptsUnknownPeer reports whether a peer outside the configuration is accepted as a leader or candidate anyway. That
 // happens only after this member has asked the known voters about the peer, and too few have answered in time.
-func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
-	if c.peerCheck.waited < c.times.peerCheck || c.heardLately() || c.predatesRecovery(id) {
+func (v *View) acceptsUnknownPeer(id raft.PeerID) bool {
+	if v.peerCheck.waited < v.times.peerCheck || v.member.HeardLately() || v.predatesRecovery(id) {
 		return false
 	}
-	if c.leftOutOfOldRecovery(id) {
+	if v.leftOutOfOldRecovery(id) {
 		return false
 	}
-	return !c.o.StrictMembership || (!c.wasCurrent && (c.neverVoted() || c.namedByOperator(id)))
+	return !v.o.StrictMembership || (!v.wasCurrent && (v.neverVoted() || v.namedByOperator(id)))
 }
 
 // neverVoted reports whether no configuration records this member's current disk, so that its vote has never counted.
 // Such a member may still be catching up, and have a very old configuration.
-func (c *Core) neverVoted() bool {
+func (v *View) neverVoted() bool {
 	listed := func(k *raft.Configuration) bool {
-		return message.SameDataDir(c.log.Incarnation(), k.Incarnation(c.o.ID))
+		return message.SameDataDir(v.log.Incarnation(), k.Incarnation(v.o.ID))
 	}
-	return c.log.NewestConfiguration(listed) == nil
+	return v.log.NewestConfiguration(listed) == nil
 }
 
 // namedByOperator reports whether the operator has vouched for an unknown peer, by restarting this member with an
 // updated Options.Peers that lists the peer as a voter. A former voter does not qualify.
-func (c *Core) namedByOperator(id raft.PeerID) bool {
-	given := &c.o.Peers
-	return given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.log.EverVoter(id)
+func (v *View) namedByOperator(id raft.PeerID) bool {
+	given := &v.o.Peers
+	return given.IsVoter(id) && given.Origin != v.configuration().Origin && !v.log.EverVoter(id)
 }
 
 // checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If the peer is unknown, this member asks
 // the known voters about it. It keeps asking even after it has accepted the peer, because voters that were down may
 // come back and answer.
-func (c *Core) checkUnknownPeer(m *raft.Message) {
-	if !c.isUnknownPeer(m.From) {
+func (v *View) checkUnknownPeer(m *raft.Message) {
+	if !v.isUnknownPeer(m.From) {
 		return
 	}
 	vote, _ := m.Body.(*message.RequestVote)
-	pause := c.o.HeartbeatInterval
+	pause := v.times.heartbeat
 	// A removed member asks about unknown candidates less often. Otherwise two removed members would flood the voters
 	// with questions about each other.
-	if vote != nil && (c.removed() || c.leftOut()) {
-		pause = c.times.removedPause
+	if vote != nil && (v.member.Removed() || v.member.LeftOut()) {
+		pause = v.times.removedPause
 	}
-	if c.askedAt == 0 || c.now-c.askedAt >= pause {
-		c.askMembers()
+	if v.askedAt == 0 || v.now-v.askedAt >= pause {
+		v.askMembers()
 	}
-	if (vote == nil || !vote.Pre) && c.acceptsUnknownPeer(m.From) {
-		c.acceptedUnknown = m.From
+	if (vote == nil || !vote.Pre) && v.acceptsUnknownPeer(m.From) {
+		v.acceptedUnknown = m.From
 	}
 }
 
 // timeAskingSince returns how much of the time since a request counts as waiting for its answers. The time is capped, because
 // a long gap means that this member had stopped asking.
-func (c *Core) timeAskingSince(askedAt time.Duration) time.Duration {
-	return min(c.now-askedAt, 2*c.o.ElectionTimeout)
+func (v *View) timeAskingSince(askedAt time.Duration) time.Duration {
+	return min(v.now-askedAt, 2*v.times.election)
 }
 
 // askMembers asks the known voters for their configurations. If this member has a leader, only voters with a newer
 // configuration reply.
-func (c *Core) askMembers() {
-	question := &message.AskMembers{Addr: c.o.Addr}
-	if c.isMember() {
-		question.Addr, _ = c.Address(c.o.ID)
+func (v *View) askMembers() {
+	question := &message.AskMembers{Addr: v.o.Addr}
+	if v.isMember() {
+		question.Addr, _ = v.Address(v.o.ID)
 	}
-	switch d := &c.peerCheck; {
-	case c.heardLately():
-		question.Newest = c.configuration().Index
+	switch d := &v.peerCheck; {
+	case v.member.HeardLately():
+		question.Newest = v.configuration().Index
 	case d.asked:
-		d.waited += c.timeAskingSince(c.askedAt)
+		d.waited += v.timeAskingSince(v.askedAt)
 	default:
 		d.asked = true
 	}
 	// The only voter needs no answer, unless it can't lead: a forced recovery on another member may then be its way out.
-	if !c.log.LacksState() {
-		c.endPeerCheck(false)
+	if !v.log.LacksState() {
+		v.endPeerCheck(false)
 	}
-	c.askedAt = max(c.now, 1)
-	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
-	newest, _ := c.newestKnown()
+	v.askedAt = max(v.now, 1)
+	v.eachVoter(func(id raft.PeerID) { v.send(id, question) })
+	newest, _ := v.NewestKnown()
 	// If a peer has sent a newer configuration, ask its voters too. They may know of an even newer one.
 	for _, p := range newest.Voters {
-		if p.ID != c.o.ID && !c.configuration().IsVoter(p.ID) {
-			c.send(p.ID, question)
+		if p.ID != v.o.ID && !v.configuration().IsVoter(p.ID) {
+			v.send(p.ID, question)
 		}
 	}
 }
 
 // onAskMembers sends this member's configuration to any peer that asks. Even a removed peer gets it, because that peer
 // must recognize the current voters in order to rejoin.
-func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
-	conf, last := c.configuration(), c.log.Last()
-	if conf.Index > b.Newest && c.log.KnowsConfiguration() {
-		c.rememberAddr(from, b.Addr)
+func (v *View) onAskMembers(from raft.PeerID, b *message.AskMembers) {
+	conf, last := v.configuration(), v.log.Last()
+	if conf.Index > b.Newest && v.log.KnowsConfiguration() {
+		v.rememberAddr(from, b.Addr)
 		answer := &message.Members{
-			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
+			Configuration: conf.Clone(), Last: last, Led: v.member.HeardLately() && last.Term == v.log.Term(),
 		}
-		if led := c.log.LastLed(); led != last {
-			answer.LastLed, answer.LedUnder = led, c.log.LedUnder().Term
+		if led := v.log.LastLed(); led != last {
+			answer.LastLed, answer.LedUnder = led, v.log.LedUnder().Term
 		}
-		c.send(from, answer)
+		v.send(from, answer)
 	}
 }
 
 // onMembers handles a peer's answer to askMembers.
-func (c *Core) onMembers(m *raft.Message, b *message.Members) {
-	if c.noteSurvivor(m.From, b) && !c.knownVoter(m.From) {
+func (v *View) onMembers(m *raft.Message, b *message.Members) {
+	if v.noteSurvivor(m.From, b) && !v.KnownVoter(m.From) {
 		return
 	}
-	if c.learnConfiguration(m.From, b) {
+	if v.learnConfiguration(m.From, b) {
 		return
 	}
-	if !c.knownVoter(m.From) {
-		c.dropMessage(m.From, "it sends a configuration, but is not a voter of the group")
+	if !v.KnownVoter(m.From) {
+		v.DropMessage(m.From, "it sends a configuration, but is not a voter of the group")
 		return
 	}
-	_, known := c.newestKnown()
+	_, known := v.NewestKnown()
 	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
 	if known.Less(sent) {
-		c.told = toldConfiguration{b.Configuration.Clone(), sent.Term}
+		v.told = toldConfiguration{b.Configuration.Clone(), sent.Term}
 	}
-	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
+	v.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
 }
 
 // countAnswer records a voter's answer about an unknown leader or candidate.
-func (c *Core) countAnswer(from raft.Incarnation, led bool) {
-	d := &c.peerCheck
-	newest, _ := c.newestKnown()
+func (v *View) countAnswer(from raft.Incarnation, led bool) {
+	d := &v.peerCheck
+	newest, _ := v.NewestKnown()
 	if !d.asked || !newest.IsVoter(from.ID) || !newest.Counts(from.ID, from.Number) {
 		return
 	}
 	if !slices.Contains(d.answered, from.ID) {
 		d.answered = append(d.answered, from.ID)
 	}
-	c.endPeerCheck(led)
+	v.endPeerCheck(led)
 }
 
 // endPeerCheck ends the check if a voter has reported a leader, or if a quorum knows no newer configuration. The unknown peer
 // then stays rejected.
-func (c *Core) endPeerCheck(led bool) {
-	d := &c.peerCheck
-	newest, _ := c.newestKnown()
+func (v *View) endPeerCheck(led bool) {
+	d := &v.peerCheck
+	newest, _ := v.NewestKnown()
 	nothingNewer := func(id raft.PeerID) bool {
-		if id == c.o.ID {
-			return c.log.KnowsConfiguration() && newest.Counts(id, c.log.Incarnation())
+		if id == v.o.ID {
+			return v.log.KnowsConfiguration() && newest.Counts(id, v.log.Incarnation())
 		}
 		return slices.Contains(d.answered, id)
 	}
 	if led || ballotbox.Agreed(newest, nothingNewer) {
 		*d = peerCheck{}
 	}
+}
+
+// learnConfiguration adopts a peer's configuration in place of one that was lost with a damaged snapshot, and reports
+// whether it did. The peer's last entry must be in this member's log, or directly precede it. By Log Matching (§5.3),
+// the peer's configuration is then the one that was lost.
+func (v *View) learnConfiguration(from raft.PeerID, b *message.Members) bool {
+	term, ok := v.log.TermAt(b.Last.Index)
+	if v.log.KnowsConfiguration() || !ok || term != b.Last.Term || !v.AcceptsAsVoter(from) ||
+		b.Configuration.Index >= v.log.First() || b.Configuration.Index < v.configuration().Index {
+		return false
+	}
+	v.log.Relearn(b.Configuration)
+	return true
 }

@@ -1,4 +1,4 @@
-package core
+package roster
 
 import (
 	"cmp"
@@ -36,67 +36,67 @@ type ownMove struct {
 
 // followOwnMove repeats noteOwnMove while this member catches up, because an empty member has no stored address at its start.
 // Later changes of that address come from an operator who has yet to move the member.
-func (c *Core) followOwnMove() {
-	if !c.move.wasCurrent && c.log.ConfigurationID() != c.move.checked {
-		c.noteOwnMove()
+func (v *View) followOwnMove() {
+	if !v.move.wasCurrent && v.log.ConfigurationID() != v.move.checked {
+		v.noteOwnMove()
 	}
-	c.move.wasCurrent = c.wasCurrent
+	v.move.wasCurrent = v.wasCurrent
 }
 
 // noteOwnMove compares this member's stored address with the one at which it runs.
-func (c *Core) noteOwnMove() {
-	stored, isMember := c.configuration().Peer(c.o.ID)
-	addr := c.statedAddr()
-	c.move.checked = c.log.ConfigurationID()
+func (v *View) noteOwnMove() {
+	stored, isMember := v.configuration().Peer(v.o.ID)
+	addr := v.statedAddr()
+	v.move.checked = v.log.ConfigurationID()
 	switch {
-	case !isMember || c.findsPeersByOtherMeans():
-	case stored.Addr == c.o.Addr || stored.Addr == addr || addr == "":
+	case !isMember || v.findsPeersByOtherMeans():
+	case stored.Addr == v.o.Addr || stored.Addr == addr || addr == "":
 		// Remember a move that was stored, because that entry may yet be replaced.
-		if stored.Addr == c.move.from {
-			c.move.from = ""
+		if stored.Addr == v.move.from {
+			v.move.from = ""
 		}
-	case c.move.from != stored.Addr && !c.move.isConfirmed:
-		c.move.from = stored.Addr
-		c.relocate(c.o.ID, addr)
+	case v.move.from != stored.Addr && !v.move.isConfirmed:
+		v.move.from = stored.Addr
+		v.Relocate(v.o.ID, addr)
 	}
 }
 
 // findsPeersByOtherMeans reports whether this member stands in for one of another library, whose rules for addresses apply.
-func (c *Core) findsPeersByOtherMeans() bool { return c.o.Foreign || c.log.Portable() }
+func (v *View) findsPeersByOtherMeans() bool { return v.o.Foreign || v.log.Portable() }
 
 // statedAddr returns the address at which this member was told that it runs, or "". Options.Addr alone proves no move, because
 // peers may reach that address under another name, or through a proxy.
-func (c *Core) statedAddr() string {
-	if c.o.AddrIsExact {
-		return c.o.Addr
+func (v *View) statedAddr() string {
+	if v.o.AddrIsExact {
+		return v.o.Addr
 	}
-	given, _ := c.o.Peers.Peer(c.o.ID)
+	given, _ := v.o.Peers.Peer(v.o.ID)
 	// The initial peers are older than every stored address.
-	if c.o.Peers.Origin == c.configuration().Origin && given.Addr != c.o.Addr {
+	if v.o.Peers.Origin == v.configuration().Origin && given.Addr != v.o.Addr {
 		given.Addr = ""
 	}
-	return cmp.Or(c.addresses.Hint(c.o.ID), given.Addr)
+	return cmp.Or(v.addresses.Hint(v.o.ID), given.Addr)
 }
 
 // givenAddr returns a member's address in Options.Peers. It returns "" if that list dates from before this member's move, and
 // so may be the original's.
-func (c *Core) givenAddr(id raft.PeerID) string {
-	self, isListed := c.o.Peers.Peer(c.o.ID)
-	inUse, _ := c.Address(c.o.ID)
+func (v *View) givenAddr(id raft.PeerID) string {
+	self, isListed := v.o.Peers.Peer(v.o.ID)
+	inUse, _ := v.Address(v.o.ID)
 	// Without another sign of a move, the list may just have another name for this member's address.
-	mayHaveMoved := c.o.Peers.Origin == c.configuration().Origin || c.hasUnconfirmed()
-	isOutdated := c.o.AddrIsExact || (mayHaveMoved && isListed && self.Addr != c.o.Addr && inUse == c.o.Addr)
-	if isOutdated && c.log.Founded() {
+	mayHaveMoved := v.o.Peers.Origin == v.configuration().Origin || v.HasUnconfirmed()
+	isOutdated := v.o.AddrIsExact || (mayHaveMoved && isListed && self.Addr != v.o.Addr && inUse == v.o.Addr)
+	if isOutdated && v.log.Founded() {
 		return ""
 	}
-	given, _ := c.o.Peers.Peer(id)
+	given, _ := v.o.Peers.Peer(id)
 	return given.Addr
 }
 
 // unconfirmedAddr returns a member's stored address if that is unconfirmed, and otherwise "".
-func (c *Core) unconfirmedAddr(id raft.PeerID) string {
-	conf := c.configuration()
-	if !c.hasUnconfirmed() || (len(conf.Unconfirmed) > 0 && !slices.Contains(conf.Unconfirmed, id) && !c.hasMovedAgain()) {
+func (v *View) unconfirmedAddr(id raft.PeerID) string {
+	conf := v.configuration()
+	if !v.HasUnconfirmed() || (len(conf.Unconfirmed) > 0 && !slices.Contains(conf.Unconfirmed, id) && !v.hasMovedAgain()) {
 		return ""
 	}
 	stored, _ := conf.Peer(id)
@@ -105,105 +105,105 @@ func (c *Core) unconfirmedAddr(id raft.PeerID) string {
 
 // hasMovedAgain reports whether this member has left an address that the configuration does not list as unconfirmed. The list
 // then dates from an earlier move, and the addresses that it omits may be the original's too.
-func (c *Core) hasMovedAgain() bool {
-	conf := c.configuration()
-	self, _ := conf.Peer(c.o.ID)
-	return c.move.from != "" && self.Addr == c.move.from && !slices.Contains(conf.Unconfirmed, c.o.ID)
+func (v *View) hasMovedAgain() bool {
+	conf := v.configuration()
+	self, _ := conf.Peer(v.o.ID)
+	return v.move.from != "" && self.Addr == v.move.from && !slices.Contains(conf.Unconfirmed, v.o.ID)
 }
 
-// hasUnconfirmed reports whether the rule applies to this member.
-func (c *Core) hasUnconfirmed() bool {
-	conf := c.configuration()
+// HasUnconfirmed reports whether the rule applies to this member.
+func (v *View) HasUnconfirmed() bool {
+	conf := v.configuration()
 	switch {
-	case c.move.isConfirmed:
+	case v.move.isConfirmed:
 		return false
 	case len(conf.Unconfirmed) > 0:
 		// A listed member that has not moved runs at one of the listed addresses itself, as when a group has moved back.
-		return c.move.from != "" || !slices.Contains(conf.Unconfirmed, c.o.ID)
-	case !c.wasMember && !c.isMember():
+		return v.move.from != "" || !slices.Contains(conf.Unconfirmed, v.o.ID)
+	case !v.wasMember && !v.isMember():
 		// A new member of a copy first receives the original's configurations.
-		return !c.findsPeersByOtherMeans()
-	case c.move.from == "":
+		return !v.findsPeersByOtherMeans()
+	case v.move.from == "":
 		return false
 	}
-	self, _ := conf.Peer(c.o.ID)
-	return self.Addr == c.move.from
+	self, _ := conf.Peer(v.o.ID)
+	return self.Addr == v.move.from
 }
 
-// mustAvoid reports whether addr is a member's unconfirmed address, and nobody has named it.
-func (c *Core) mustAvoid(id raft.PeerID, addr string) bool {
-	if addr == "" || addr != c.unconfirmedAddr(id) {
+// MustAvoid reports whether addr is a member's unconfirmed address, and nobody has named it.
+func (v *View) MustAvoid(id raft.PeerID, addr string) bool {
+	if addr == "" || addr != v.unconfirmedAddr(id) {
 		return false
 	}
-	learned, _ := c.addresses.Learned(id, 0)
-	return id == c.o.ID || !c.isNamed(id, addr, learned)
+	learned, _ := v.addresses.Learned(id, 0)
+	return id == v.o.ID || !v.isNamed(id, addr, learned)
 }
 
 // isNamed reports whether the operator or the peer has named addr as the peer's address. reported is the address that the peer
 // has sent. A hint overrides it, because a copy that has yet to get its own hints sends its stored address.
-func (c *Core) isNamed(id raft.PeerID, addr, reported string) bool {
-	return addr == c.givenAddr(id) || addr == cmp.Or(c.addresses.Hint(id), reported)
+func (v *View) isNamed(id raft.PeerID, addr, reported string) bool {
+	return addr == v.givenAddr(id) || addr == cmp.Or(v.addresses.Hint(id), reported)
 }
 
 // addrInsteadOf returns the address to use in place of a peer's unconfirmed address, or "" if none is known.
-func (c *Core) addrInsteadOf(id raft.PeerID, unconfirmed string) string {
-	if learned, _ := c.addresses.Learned(id, 0); learned != "" && learned != unconfirmed {
+func (v *View) addrInsteadOf(id raft.PeerID, unconfirmed string) string {
+	if learned, _ := v.addresses.Learned(id, 0); learned != "" && learned != unconfirmed {
 		return learned
 	}
-	return cmp.Or(c.addresses.Hint(id), c.givenAddr(id))
+	return cmp.Or(v.addresses.Hint(id), v.givenAddr(id))
 }
 
 // confirmAddresses ends the rule if the sender of m is still at its stored address.
-func (c *Core) confirmAddresses(m *raft.Message) {
-	stored := c.unconfirmedAddr(m.From)
+func (v *View) confirmAddresses(m *raft.Message) {
+	stored := v.unconfirmedAddr(m.From)
 	if stored == "" {
 		return
 	}
-	reported, _ := c.addresses.Learned(m.From, 0)
+	reported, _ := v.addresses.Learned(m.From, 0)
 	if locate, ok := m.Body.(*message.Locate); ok {
 		reported = locate.Addr
 	}
-	if !c.isNamed(m.From, stored, cmp.Or(senderAddr(m.Body), reported)) {
+	if !v.isNamed(m.From, stored, cmp.Or(senderAddr(m.Body), reported)) {
 		return
 	}
-	c.move.isConfirmed = true
+	v.move.isConfirmed = true
 	// This member's stated address may be outdated too. If it is right, the search finds it again.
-	if inUse, _ := c.Address(c.o.ID); c.move.from != "" && inUse != c.o.Addr {
-		c.relocate(c.o.ID, c.move.from)
+	if inUse, _ := v.Address(v.o.ID); v.move.from != "" && inUse != v.o.Addr {
+		v.Relocate(v.o.ID, v.move.from)
 	}
 }
 
-// noteNamedAddrs lets an operator name an unconfirmed address, by setting it again.
-func (c *Core) noteNamedAddrs(edits []message.Edit) {
+// NoteNamedAddrs lets an operator name an unconfirmed address, by setting it again.
+func (v *View) NoteNamedAddrs(edits []message.Edit) {
 	for _, e := range edits {
 		for _, p := range e.Peers {
-			if e.Kind == message.EditAddr && p.Addr == c.unconfirmedAddr(p.ID) {
-				c.rememberAddr(p.ID, p.Addr)
+			if e.Kind == message.EditAddr && p.Addr == v.unconfirmedAddr(p.ID) {
+				v.rememberAddr(p.ID, p.Addr)
 			}
 		}
 	}
 }
 
-// listUnconfirmed sets next.Unconfirmed to the members that keep an unconfirmed address. It lists none if there is no room.
-func (c *Core) listUnconfirmed(next *raft.Configuration) {
+// ListUnconfirmed sets next.Unconfirmed to the members that keep an unconfirmed address. It lists none if there is no room.
+func (v *View) ListUnconfirmed(next *raft.Configuration, maxBytes int) {
 	next.Unconfirmed = nil
 	for _, p := range next.Members() {
-		if p.Addr == c.unconfirmedAddr(p.ID) {
+		if p.Addr == v.unconfirmedAddr(p.ID) {
 			next.Unconfirmed = append(next.Unconfirmed, p.ID)
 		}
 	}
-	if len(next.Unconfirmed) > 0 && message.FullSize(*next) > c.maxConfigurationBytes() {
+	if len(next.Unconfirmed) > 0 && message.FullSize(*next) > maxBytes {
 		next.Unconfirmed = nil
 	}
 }
 
 // avoidedPeers returns the members at whose stored addresses nothing may be sent, with those addresses.
-func (c *Core) avoidedPeers() (list []raft.Peer) {
-	if !c.hasUnconfirmed() {
+func (v *View) avoidedPeers() (list []raft.Peer) {
+	if !v.HasUnconfirmed() {
 		return nil
 	}
-	for _, p := range c.configuration().Members() {
-		if c.mustAvoid(p.ID, p.Addr) {
+	for _, p := range v.configuration().Members() {
+		if v.MustAvoid(p.ID, p.Addr) {
 			list = append(list, raft.Peer{ID: p.ID, Addr: p.Addr})
 		}
 	}

@@ -1,4 +1,4 @@
-package core
+package roster
 
 import (
 	"slices"
@@ -21,24 +21,27 @@ type peerContact struct {
 }
 
 // contact returns the record of a peer's last message, or nil if the peer has sent nothing recently.
-func (c *Core) contact(id raft.PeerID) *peerContact {
-	for i := range c.contacts {
-		if s := &c.contacts[i]; s.id == id && !c.expired(*s) {
+func (v *View) contact(id raft.PeerID) *peerContact {
+	for i := range v.contacts {
+		if s := &v.contacts[i]; s.id == id && !v.expired(*s) {
 			return s
 		}
 	}
 	return nil
 }
 
-// inContact reports whether id is this member, or a peer that has sent a message recently.
-func (c *Core) inContact(id raft.PeerID) bool { return id == c.o.ID || c.contact(id) != nil }
+// HasHeard reports whether a peer has sent a message recently.
+func (v *View) HasHeard(id raft.PeerID) bool { return v.contact(id) != nil }
 
-func (c *Core) expired(s peerContact) bool {
-	return c.now-s.heardAt > c.times.contact+c.slack()
+// InContact reports whether id is this member, or a peer that has sent a message recently.
+func (v *View) InContact(id raft.PeerID) bool { return id == v.o.ID || v.contact(id) != nil }
+
+func (v *View) expired(s peerContact) bool {
+	return v.now-s.heardAt > v.times.contact+v.slack
 }
 
 // noteContact records the sender of m.
-func (c *Core) noteContact(m *raft.Message) {
+func (v *View) noteContact(m *raft.Message) {
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply, *message.Relay:
 		// Without its envelope, such a message would erase what the peer has said about its recovery.
@@ -46,14 +49,24 @@ func (c *Core) noteContact(m *raft.Message) {
 			return
 		}
 	}
-	said := peerContact{m.From, c.now, raft.Term(m.Envelope.Recovered)}
-	if s := c.contact(m.From); s != nil {
+	said := peerContact{m.From, v.now, raft.Term(m.Envelope.Recovered)}
+	if s := v.contact(m.From); s != nil {
 		*s = said
 		return
 	}
 	// The limit allows one record for every member, and as many again for peers that are being added or removed.
-	c.contacts = slices.DeleteFunc(c.contacts, c.expired)
-	if len(c.contacts) < 2*raft.MaxMembers {
-		c.contacts = append(c.contacts, said)
+	v.contacts = slices.DeleteFunc(v.contacts, v.expired)
+	if len(v.contacts) < 2*raft.MaxMembers {
+		v.contacts = append(v.contacts, said)
+	}
+}
+
+// KeepContact keeps the record of a peer's last message from expiring while the group is idle. The caller must know that
+// the peer has not restarted.
+func (v *View) KeepContact(id raft.PeerID) {
+	for i := range v.contacts {
+		if s := &v.contacts[i]; s.id == id {
+			s.heardAt = v.now
+		}
 	}
 }

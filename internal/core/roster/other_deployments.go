@@ -1,4 +1,4 @@
-package core
+package roster
 
 import (
 	"time"
@@ -30,12 +30,12 @@ type originCheck struct {
 
 // mayBeOtherDeployment reports whether m must be dropped, because this member is empty, and Options.Peers is not known to lead
 // to the sender's group. It then asks those peers for their configurations.
-func (c *Core) mayBeOtherDeployment(m *raft.Message) bool {
-	origin, check := originOf(m.Body), &c.originCheck
-	if origin == 0 || origin == c.configuration().Origin || origin == c.o.Peers.Origin || !c.choosesGroup() {
+func (v *View) mayBeOtherDeployment(m *raft.Message) bool {
+	origin, check := originOf(m.Body), &v.originCheck
+	if origin == 0 || origin == v.configuration().Origin || origin == v.o.Peers.Origin || !v.choosesGroup() {
 		return false
 	}
-	given, isListed := c.o.Peers.Peer(m.From)
+	given, isListed := v.o.Peers.Peer(m.From)
 	// This member sends its questions only to the addresses in Options.Peers.
 	_, isAnswer := m.Body.(*message.Members)
 	if isListed && (isAnswer || senderAddr(m.Body) == given.Addr) {
@@ -44,30 +44,30 @@ func (c *Core) mayBeOtherDeployment(m *raft.Message) bool {
 	if origin == check.found {
 		return isAnswer
 	}
-	if check.askedAt != 0 && c.now-check.askedAt < c.times.search {
+	if check.askedAt != 0 && v.now-check.askedAt < v.times.search {
 		return true
 	}
 	if check.askedAt != 0 {
-		check.waited += c.timeAskingSince(check.askedAt)
+		check.waited += v.timeAskingSince(check.askedAt)
 	}
-	if check.waited >= c.times.peerCheck {
-		c.noteMismatch(m.From)
+	if check.waited >= v.times.peerCheck {
+		v.noteMismatch(m.From)
 	}
-	check.askedAt = max(c.now, 1)
-	self, _ := c.o.Peers.Peer(c.o.ID)
-	for _, p := range c.o.Peers.Members() {
-		if p.ID != c.o.ID {
-			c.sendAt(p.ID, p.Addr, &message.AskMembers{Addr: self.Addr})
+	check.askedAt = max(v.now, 1)
+	self, _ := v.o.Peers.Peer(v.o.ID)
+	for _, p := range v.o.Peers.Members() {
+		if p.ID != v.o.ID {
+			v.member.SendAt(p.ID, p.Addr, &message.AskMembers{Addr: self.Addr})
 		}
 	}
 	return true
 }
 
 // choosesGroup reports whether this member is empty, and has only Options.Peers to recognize its group by.
-func (c *Core) choosesGroup() bool {
-	if firstPeersOnly.Less(c.log.Last()) || c.o.Origin != 0 || c.log.Portable() {
+func (v *View) choosesGroup() bool {
+	if FirstPeersOnly.Less(v.log.Last()) || v.o.Origin != 0 || v.log.Portable() {
 		return false
 	}
-	_, isListed := c.o.Peers.Peer(c.o.ID)
-	return isListed && len(c.o.Peers.Voters)+len(c.o.Peers.Learners) > 1
+	_, isListed := v.o.Peers.Peer(v.o.ID)
+	return isListed && len(v.o.Peers.Voters)+len(v.o.Peers.Learners) > 1
 }

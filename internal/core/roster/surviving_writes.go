@@ -1,9 +1,8 @@
-package core
+package roster
 
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -16,7 +15,7 @@ import (
 // A restart can make a member forget what is committed. So writes need no commit index: their member stays out if the
 // recovered log lacks them, unless that log proves that they were never committed (raftlog/recovered_writes.go).
 
-// Survivor is a peer that this member has asked for its last entry; see [Core.CompareLogs].
+// Survivor is a peer that this member has asked for its last entry; see [View.CompareLogs].
 type Survivor struct {
 	ID       raft.PeerID
 	Answered bool
@@ -32,46 +31,48 @@ type Survivor struct {
 
 // CompareLogs asks the new voters of a forced recovery, and all former members but witnesses, for their last entries.
 // Their answers replace those in [Status].Survivors.
-func (c *Core) CompareLogs(now time.Duration, voters []raft.Peer) {
-	c.advance(now)
-	c.survivors = nil
+func (v *View) CompareLogs(voters []raft.Peer, hasLostLog func(raft.PeerID) bool) {
+	v.survivors = nil
 	// An earlier attempt that has found no leader may have replaced the members already.
-	former := cmp.Or(c.log.NewestConfiguration((*raft.Configuration).Founded), &raft.Configuration{})
-	for i, p := range slices.Concat(voters, c.configuration().Members(), former.Members()) {
-		asked := slices.ContainsFunc(c.survivors, func(s Survivor) bool { return s.ID == p.ID })
-		if asked || p.ID == c.o.ID || isWitness(p) {
+	former := cmp.Or(v.log.NewestConfiguration((*raft.Configuration).Founded), &raft.Configuration{})
+	for i, p := range slices.Concat(voters, v.configuration().Members(), former.Members()) {
+		asked := slices.ContainsFunc(v.survivors, func(s Survivor) bool { return s.ID == p.ID })
+		if asked || p.ID == v.o.ID || p.Priority == raft.Witness {
 			continue
 		}
 		named := i < len(voters)
-		if addr, known := c.Address(p.ID); !named && (known || c.mustAvoid(p.ID, p.Addr)) {
+		if addr, known := v.Address(p.ID); !named && (known || v.MustAvoid(p.ID, p.Addr)) {
 			p.Addr = addr
 		}
 		_, hadLog := former.Peer(p.ID)
-		c.survivors = append(c.survivors, Survivor{ID: p.ID, MustAnswer: named && hadLog && !c.voteStatus(p.ID).suspended()})
-		c.sendAt(p.ID, p.Addr, &message.AskMembers{Addr: c.o.Addr})
+		v.survivors = append(v.survivors, Survivor{ID: p.ID, MustAnswer: named && hadLog && !hasLostLog(p.ID)})
+		v.member.SendAt(p.ID, p.Addr, &message.AskMembers{Addr: v.o.Addr})
 	}
 }
 
-// noteSurvivor records an answer to [Core.CompareLogs], and reports whether its sender was asked.
-func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
-	at := slices.IndexFunc(c.survivors, func(s Survivor) bool { return s.ID == from })
+// noteSurvivor records an answer to [View.CompareLogs], and reports whether its sender was asked.
+func (v *View) noteSurvivor(from raft.PeerID, b *message.Members) bool {
+	at := slices.IndexFunc(v.survivors, func(s Survivor) bool { return s.ID == from })
 	if at < 0 {
 		return false
 	}
-	s := &c.survivors[at]
-	s.Answered, s.Last, s.Ahead = true, b.Last, c.isSurvivorAhead(b)
+	s := &v.survivors[at]
+	s.Answered, s.Last, s.Ahead = true, b.Last, v.isSurvivorAhead(b)
 	ledUnder := b.LedUnder
 	if b.Configuration.Founded() {
 		ledUnder = b.Configuration.Recovery.Term
 	}
-	s.LedApart = message.AreTwoRecoveries(c.log.LedUnder().Term, ledUnder)
+	s.LedApart = message.AreTwoRecoveries(v.log.LedUnder().Term, ledUnder)
 	return true
 }
 
 // isSurvivorAhead reports whether the sender of b has a longer log than this member, not counting forced recoveries.
-func (c *Core) isSurvivorAhead(b *message.Members) bool {
-	return c.log.LastLed().Less(cmp.Or(b.LastLed, b.Last))
+func (v *View) isSurvivorAhead(b *message.Members) bool {
+	return v.log.LastLed().Less(cmp.Or(b.LastLed, b.Last))
 }
+
+// Contradiction is why the message of a leader in conflict is dropped.
+const Contradiction = "it claims to lead, but contradicts committed entries"
 
 // conflict records a leader whose log contradicts this member's committed entries, or may lack its writes because of a recovery.
 type conflict struct {
@@ -85,39 +86,39 @@ type conflict struct {
 }
 
 // contradictedBy returns the leader of the current conflict, or "".
-func (c *Core) contradictedBy() raft.PeerID {
-	if c.conflict.commit != c.log.Commit() {
+func (v *View) contradictedBy() raft.PeerID {
+	if v.conflict.commit != v.log.Commit() {
 		return ""
 	}
-	return c.conflict.leader
+	return v.conflict.leader
 }
 
-// refusesLeader records whether m, a message of the current term, contradicts committed entries or endangers writes. It returns
+// RefusesLeader records whether m, a message of the current term, contradicts committed entries or endangers writes. It returns
 // true if m comes from a leader that does so under another recovery than this member's. This member then only tells that leader why.
-func (c *Core) refusesLeader(m *raft.Message) bool {
+func (v *View) RefusesLeader(m *raft.Message) bool {
 	var contradicts, endangers bool
 	recovery := raft.Term(m.Envelope.Recovered)
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:
-		contradicts = c.log.ContradictsCommitted(b.Prev) || (b.Prev.Index < c.log.Commit() &&
-			slices.ContainsFunc(b.Entries, func(e raft.Entry) bool { return c.log.ContradictsCommitted(e.ID()) }))
-		endangers = c.log.AppendEndangersWrites(recovery, b)
+		contradicts = v.log.ContradictsCommitted(b.Prev) || (b.Prev.Index < v.log.Commit() &&
+			slices.ContainsFunc(b.Entries, func(e raft.Entry) bool { return v.log.ContradictsCommitted(e.ID()) }))
+		endangers = v.log.AppendEndangersWrites(recovery, b)
 	case *message.Heartbeat:
-		contradicts = c.log.ContradictsCommitted(b.Acked.Last)
+		contradicts = v.log.ContradictsCommitted(b.Acked.Last)
 	case *message.InstallSnapshot:
-		contradicts = c.log.ContradictsCommitted(b.Meta.Last) || c.log.ContradictsCommitted(b.Meta.Configuration.Recovery)
-		endangers = c.log.SnapshotEndangersWrites(recovery, &b.Meta)
+		contradicts = v.log.ContradictsCommitted(b.Meta.Last) || v.log.ContradictsCommitted(b.Meta.Configuration.Recovery)
+		endangers = v.log.SnapshotEndangersWrites(recovery, &b.Meta)
 	default:
 		return false
 	}
-	if (contradicts || endangers) && !c.stateless() {
-		isApart := endangers || recovery != c.log.ConfigurationAt(c.log.Commit()).Recovery.Term
-		c.conflict = conflict{m.From, c.log.Commit(), recovery, isApart}
+	if (contradicts || endangers) && !v.o.Witness && !v.log.LacksState() {
+		isApart := endangers || recovery != v.log.ConfigurationAt(v.log.Commit()).Recovery.Term
+		v.conflict = conflict{m.From, v.log.Commit(), recovery, isApart}
 	}
-	if !c.conflict.isApart || recovery != c.conflict.recovery || c.contradictedBy() == "" {
+	if !v.conflict.isApart || recovery != v.conflict.recovery || v.contradictedBy() == "" {
 		return false
 	}
-	c.dropMessage(m.From, contradiction)
-	c.send(m.From, &message.HeartbeatReply{Contradicts: true})
+	v.DropMessage(m.From, Contradiction)
+	v.send(m.From, &message.HeartbeatReply{Contradicts: true})
 	return true
 }

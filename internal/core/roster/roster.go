@@ -1,0 +1,311 @@
+// Package roster knows who a member's peers are, where they are, and what each may ask for.
+//
+// Raft assumes that a message comes from a member of the same group, and that a member can be reached by its ID. Operators
+// break both assumptions: they reuse names and addresses, copy directories, and force recoveries. So every message passes
+// this package before Raft sees it:
+//
+//	View.Admit       is the sender in this group?       group_identity.go, other_deployments.go, copies.go
+//	View.Authorize   may the sender ask for this?       unknown_peers.go
+//	View.Address     where does the answer go?          addresses.go, copies.go
+//
+// The package never appends an entry, sends entries, or starts an election. [Member] lists all that it can cause.
+package roster
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/addresses"
+	"github.com/jraft-go/jraft/internal/core/raftlog"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/prefetch"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// ErrHigherTerm is why a member steps down when a peer has a later term.
+var ErrHigherTerm = errors.New("a higher term was seen")
+
+// Identity is what a member was told at its start about itself and its group.
+type Identity struct {
+	Cluster string
+	Group   raft.GroupID
+	ID      raft.PeerID
+	// Addr is the address of this process. An address in the configuration takes precedence.
+	Addr string
+	// AddrIsExact is set if the group stores Addr as this member's address, so that a difference proves a move; see copies.go.
+	AddrIsExact bool
+	// Foreign is set if the group includes members of another Raft library; see compatibility.go.
+	Foreign bool
+	// Peers is the member list given at startup. It may be older or newer than the configuration in the log.
+	// Peers.Origin identifies the group.
+	Peers raft.Configuration
+	// Origin, if nonzero, restricts which group this member may join while it has no data. It must equal the group's
+	// origin, a checksum of the group's initial peers.
+	Origin uint32
+	// NeverFounds is set if this member never bootstraps a group, and so can't have created a duplicate group by
+	// accident. While it has no data, its vote in the group's first election counts only if all voters agree.
+	NeverFounds bool
+	// StrictMembership makes this member reject any leader or candidate that it can't confirm to be a voter. It has no
+	// effect while the member has no data; see unknown_peers.go.
+	StrictMembership bool
+	// Witness is set if this member has no state machine; see witness.go. A witness has no Version or Schema, and
+	// CatchUpBytes limits the log that it keeps for the other voters.
+	Witness bool
+}
+
+// Member is the member in which a [Roster] runs.
+type Member interface {
+	// Leader returns the leader that the member knows, or "".
+	Leader() raft.PeerID
+	// HeardLately reports whether the member leads, or has heard a leader within an election timeout.
+	HeardLately() bool
+	// Removed reports whether the member knows that it was removed, and LeftOut whether it probably was.
+	Removed() bool
+	LeftOut() bool
+	// Passing returns the address of a peer that this leader is adding or removing.
+	Passing(id raft.PeerID) (addr string, ok bool)
+	// Keeps reports whether this leader sends a peer its log, and is not removing that peer.
+	Keeps(id raft.PeerID) bool
+
+	// SendAt sends a message in the current term. If addr is empty, it goes to the peer's known address.
+	SendAt(to raft.PeerID, addr string, body raft.Body)
+	// StepDown makes the member a follower without a leader, in the given term.
+	StepDown(term raft.Term, cause error)
+	// Discard removes the entries of a failed bootstrap, from the given index on.
+	Discard(from raft.Index)
+	// RenewIncarnation takes away the member's vote.
+	RenewIncarnation()
+	// RefusedCandidate reports that a candidate with a shorter log was refused.
+	RefusedCandidate(id raft.PeerID)
+	// Found reports that a silent peer has answered at another address.
+	Found(id raft.PeerID)
+}
+
+// Roster is what a member has learned about its peers from their messages.
+type Roster struct {
+	times times
+
+	// contacts holds the last message of each peer; see contacts.go.
+	contacts []peerContact
+
+	// addresses holds the peer addresses that don't come from the log; see addresses.go.
+	addresses addresses.Book
+	// searchAt is when this member next tries to reach unresponsive peers at alternative addresses.
+	searchAt time.Duration
+	// move keeps a copy away from its original; see copies.go.
+	move ownMove
+
+	// mismatches lists peers from a separately bootstrapped group with this group's name; see group_identity.go.
+	mismatches []mismatch
+	// originCheck keeps an empty member out of another deployment; see other_deployments.go.
+	originCheck originCheck
+
+	// peerCheck tracks a request for the voters' configurations, sent when an unknown peer tries to lead. The next
+	// field holds the newest answer; see unknown_peers.go.
+	peerCheck peerCheck
+	told      toldConfiguration
+	// askedAt is when this member last asked the voters for their configurations, or 0. It rate-limits those requests.
+	askedAt time.Duration
+	// acceptedUnknown is the last peer that this member accepted as a leader or candidate without being able to confirm
+	// that the peer is a voter.
+	acceptedUnknown raft.PeerID
+	// outsiderTermAt is the earliest time at which a message from a non-voter may again make this leader step down.
+	outsiderTermAt time.Duration
+	// refused lists peers whose messages this member has rejected, up to a fixed number of peers. refusals counts all
+	// rejected messages.
+	refused  []Refused
+	refusals uint64
+
+	// survivors and conflict protect writes from a forced recovery; see surviving_writes.go.
+	survivors []Survivor
+	conflict  conflict
+}
+
+// times holds the durations of this package.
+type times struct {
+	election, heartbeat time.Duration
+	// contact and removedPause are those of the core.
+	contact, removedPause time.Duration
+	// outsiderTerm rate-limits how often messages from non-voters can make this leader step down. It keeps a faulty
+	// peer from causing constant elections.
+	outsiderTerm time.Duration
+	// mismatch is how long a peer from another group stays in Status.MismatchedPeers after its last message. It spans
+	// at least two vote requests, so a peer that keeps campaigning stays listed.
+	mismatch time.Duration
+	// peerCheck is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
+	// would have answered by then, or elected a leader. An empty member waits as long for an answer from Options.Peers.
+	peerCheck time.Duration
+	// search is how long a peer must be silent before this member tries alternative addresses for it, and also the time
+	// between attempts. The wait keeps a healthy group from dialing outdated addresses.
+	search time.Duration
+}
+
+// Retime sets the member's timeouts, from which the roster's own durations derive.
+func (r *Roster) Retime(election, heartbeat, contact, removedPause time.Duration) {
+	r.times = times{
+		election: election, heartbeat: heartbeat, contact: contact, removedPause: removedPause,
+		outsiderTerm: 10 * election, mismatch: 5 * election, peerCheck: 4 * election, search: election / 2,
+	}
+}
+
+// ConfirmAll records that the operator has named every address.
+func (r *Roster) ConfirmAll() { r.move.isConfirmed = true }
+
+// Learned returns how many addresses were learned from messages.
+func (r *Roster) Learned() int { return r.addresses.Len() }
+
+// Footprint adds the memory that a turn reads to l.
+func (r *Roster) Footprint(l *prefetch.List, leads bool) {
+	prefetch.AddSlice(l, r.contacts)
+	if !leads {
+		r.addresses.Footprint(l)
+	}
+}
+
+// Facts describe a member at one moment.
+type Facts struct {
+	Now time.Duration
+	// Slack is how much longer than usual a reply may take under the current load.
+	Slack time.Duration
+	// WasMember is set if any configuration has contained the member, and WasCurrent once it has caught up with a leader.
+	WasMember, WasCurrent bool
+}
+
+// View is a [Roster] together with its member at one moment. It must not be stored.
+type View struct {
+	*Roster
+	o                     *Identity
+	log                   *raftlog.Log
+	member                Member
+	now, slack            time.Duration
+	wasMember, wasCurrent bool
+}
+
+// In returns the view of r for one input of a member.
+func (r *Roster) In(m Member, o *Identity, log *raftlog.Log, f Facts) *View {
+	return &View{r, o, log, m, f.Now, f.Slack, f.WasMember, f.WasCurrent}
+}
+
+// Start checks whether the member has moved, and plans the first search for its peers.
+func (v *View) Start() {
+	v.searchAt = v.now + v.times.search
+	v.noteOwnMove()
+}
+
+// Admit reports whether m, which is addressed to this member, comes from its group. It records what m says about its sender.
+func (v *View) Admit(m *raft.Message) bool {
+	if v.o.Foreign {
+		m.Envelope = envelope.Envelope{}
+	}
+	// The library's transports refuse such a peer at the handshake, but a program's own transport may have none.
+	if m.Envelope.IsTooOld() {
+		return v.DropMessage(m.From, envelope.TooOld)
+	}
+	v.noteContact(m)
+	if !v.checkIdentity(m) {
+		return false
+	}
+	v.confirmAddresses(m)
+	v.tellRecovery(m)
+	return true
+}
+
+// Receive handles the messages about membership and addresses, which belong to no term. It reports whether m is one.
+func (v *View) Receive(m *raft.Message) bool {
+	switch b := m.Body.(type) {
+	case *message.AskMembers:
+		v.onAskMembers(m.From, b)
+	case *message.Members:
+		v.onMembers(m, b)
+	case *message.Locate:
+		v.onLocate(m.From, b)
+	case *message.Located:
+		v.onLocated(m, b)
+	case *message.Hello:
+	default:
+		return false
+	}
+	return true
+}
+
+// Status is what operators see of a roster.
+type Status struct {
+	// ChecksUnknownPeer is set once this member has asked the voters about an unknown peer that tries to lead. Contact
+	// with a leader clears the flag.
+	ChecksUnknownPeer bool
+	// AcceptedUnknown is the last peer that this member accepted as a leader or candidate without being able to confirm
+	// that the peer is a voter.
+	AcceptedUnknown raft.PeerID
+	// Superseded is set if this member bootstrapped a group, and abandoned it on learning that the group already
+	// existed.
+	Superseded bool
+	// Relocated lists the members that answer at addresses other than the configured ones.
+	Relocated []raft.Peer
+	// Avoided lists the members whose configured addresses must not be dialed, with those addresses; see copies.go. It includes
+	// this member, if that has moved.
+	Avoided []raft.Peer
+	// MismatchedPeers lists the peers from another group of the same name; see group_identity.go.
+	MismatchedPeers []raft.PeerID
+	// Refused lists peers whose messages this member has rejected, up to a fixed number of peers. It must not be
+	// modified.
+	Refused []Refused
+	// Refusals counts all refused messages.
+	Refusals uint64
+	// ContradictedBy names a leader whose log contradicts entries that this member has committed, or may lack its writes.
+	ContradictedBy raft.PeerID
+	// Survivors has the results of the last call of [View.CompareLogs].
+	Survivors []Survivor
+}
+
+// Status returns a copy of the roster's findings.
+func (v *View) Status() Status {
+	return Status{
+		ChecksUnknownPeer: v.peerCheck.asked, AcceptedUnknown: v.acceptedUnknown, Superseded: v.superseded(),
+		Relocated: v.addresses.RelocatedIn(v.configuration()), Avoided: v.avoidedPeers(), MismatchedPeers: v.MismatchedPeers(),
+		Refused: slices.Clip(v.refused), Refusals: v.refusals,
+		ContradictedBy: v.contradictedBy(), Survivors: slices.Clone(v.survivors),
+	}
+}
+
+// Summary detects important changes of a [Status] without allocating, unless the roster has a problem.
+func (v *View) Summary() (refused, avoided int, acceptedUnknown raft.PeerID) {
+	return len(v.refused), len(v.avoidedPeers()), v.acceptedUnknown
+}
+
+// HasProblem reports whether the roster has a finding that only the full [Status] can describe.
+func (v *View) HasProblem() bool {
+	return v.superseded() || v.contradictedBy() != "" ||
+		len(v.MismatchedPeers())+len(v.addresses.RelocatedIn(v.configuration())) > 0
+}
+
+func (v *View) configuration() *raft.Configuration { return v.log.Configuration() }
+
+func (v *View) leads() bool { return v.member.Leader() == v.o.ID }
+
+func (v *View) send(to raft.PeerID, body raft.Body) { v.member.SendAt(to, "", body) }
+
+func (v *View) isMember() bool {
+	_, member := v.configuration().Peer(v.o.ID)
+	return member
+}
+
+// votes reports whether this member is a voter with the data directory that the configuration records.
+func (v *View) votes() bool {
+	conf := v.configuration()
+	return conf.IsVoter(v.o.ID) && conf.Counts(v.o.ID, v.log.Incarnation())
+}
+
+// isUnlisted reports whether this member is a voter whose vote does not count.
+func (v *View) isUnlisted() bool { return v.configuration().IsVoter(v.o.ID) && !v.votes() }
+
+// eachVoter calls f for every other voter.
+func (v *View) eachVoter(f func(raft.PeerID)) {
+	conf := v.configuration()
+	for _, p := range conf.Members() {
+		if p.ID != v.o.ID && conf.IsVoter(p.ID) {
+			f(p.ID)
+		}
+	}
+}
