@@ -10,8 +10,6 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// readme:begin
-
 // drain sends the clients to another member, and returns when their calls have ended.
 func drain(s *service, probes *health.Server) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
@@ -25,5 +23,3 @@ func drain(s *service, probes *health.Server) {
 	time.Sleep(time.Second) // go on serving until the clients have noticed
 	s.gate.Lock()
 }
-
-// readme:end

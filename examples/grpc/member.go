@@ -39,7 +39,6 @@ func serve(ctx context.Context, peers []raft.Peer) error {
 		mode = node.BootstrapIfEmpty
 	}
 
-	// readme:begin
 	creds, err := grpctransport.ServerCredentials(*trust) // the clients' authority
 	if err != nil {
 		return err
@@ -79,7 +78,6 @@ func serve(ctx context.Context, peers []raft.Peer) error {
 	s.gate.Unlock()
 	go grpchealth.PublishLeader(context.Background(), s.node, probes)
 	defer drain(s, probes)
-	// readme:end
 
 	log.Printf("%s serves on %s", self.ID, self.Addr)
 	select {

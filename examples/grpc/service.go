@@ -29,8 +29,6 @@ type service struct {
 	gate sync.RWMutex
 }
 
-// readme:begin
-
 func (s *service) IncrementAndGet(ctx context.Context, r *counterpb.IncrementAndGetRequest) (*counterpb.Value, error) {
 	if !s.gate.TryRLock() {
 		return nil, errNoMember
@@ -70,8 +68,6 @@ func toStatus(err error, idempotent bool) error {
 	}
 	return status.Error(code, err.Error())
 }
-
-// readme:end
 
 func (s *service) Get(ctx context.Context, _ *counterpb.GetRequest) (*counterpb.Value, error) {
 	if !s.gate.TryRLock() {
