@@ -23,46 +23,46 @@ import (
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-// TestOldStream lets a member follow the leader of each release that it accepts. A directory has all bytes
-// that the leader n1 sent to n2 in a short session over gRPC without TLS: one file for each of its
-// two connections. One is added for each release, and never changed.
+// streamOfLastRelease has all bytes that the leader n1 sent to n2 in a short session over gRPC without TLS: one file for each of
+// its two connections. One such directory is added for each release, and never changed.
+var streamOfLastRelease = filepath.FromSlash("testdata/v0-419fc44a/stream")
+
+// TestOldStream lets a member follow a leader of the last release.
 func TestOldStream(t *testing.T) {
 	if *record != "" {
 		writeOldStream(t, filepath.Join(*record, "stream"))
 	}
-	sessions, err := filepath.Glob("testdata/v*/stream")
-	require.NoError(t, err)
-	require.NotEmpty(t, sessions)
-	for _, dir := range slices.DeleteFunc(sessions, func(dir string) bool { return dir == streamOfRelease13 }) {
-		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
-			n, m, tr := startOnStream(t, "n2", dialRecording)
-			// First all entries, then what says that they are committed: a member learns that only of
-			// entries that it has.
-			replay(t, tr, filepath.Join(dir, "bulk"))
-			require.Eventually(t, func() bool { return n.Status().Durable >= streamedTo },
-				launch.Patience, time.Millisecond, "the entries arrive")
-			replay(t, tr, filepath.Join(dir, "control"))
-			require.Eventually(t, func() bool { return len(m.all()) == streamed },
-				launch.Patience, time.Millisecond, "the commands are applied")
-			for i, got := range m.all() {
-				require.Equal(t, streamCommand(i), got)
-			}
-			s := tr.Stats()
-			require.Zero(t, s.Refused+s.BadConnections, "%+v", s)
-			for _, p := range s.Peers {
-				require.Zero(t, p.Refused, "%+v", p)
-			}
-		})
+	n, m, tr := startOnStream(t, "n2", dialRecording)
+	// First all entries, then what says that they are committed: a member learns that only of
+	// entries that it has.
+	replay(t, tr, filepath.Join(streamOfLastRelease, "bulk"))
+	require.Eventually(t, func() bool { return n.Status().Durable >= streamedTo },
+		launch.Patience, time.Millisecond, "the entries arrive")
+	replay(t, tr, filepath.Join(streamOfLastRelease, "control"))
+	require.Eventually(t, func() bool { return len(m.all()) == streamed },
+		launch.Patience, time.Millisecond, "the commands are applied")
+	for i, got := range m.all() {
+		require.Equal(t, streamCommand(i), got)
+	}
+	s := tr.Stats()
+	require.Zero(t, s.Refused+s.BadConnections, "%+v", s)
+	for _, p := range s.Peers {
+		require.Zero(t, p.Refused, "%+v", p)
 	}
 }
 
-var streamOfRelease13 = filepath.FromSlash("testdata/v0-aea304da/stream")
-
 func TestStreamOfTooOldAReleaseIsRefused(t *testing.T) {
-	n, _, tr := startOnStream(t, "n2", dialRecording)
-	replay(t, tr, filepath.Join(streamOfRelease13, "bulk"))
-	require.Eventually(t, func() bool { return tr.Stats().Refused > 0 }, launch.Patience, time.Millisecond)
-	require.Empty(t, n.Status().Leader)
+	streams, err := filepath.Glob("testdata/v*/stream")
+	require.NoError(t, err)
+	require.Greater(t, len(streams), 1)
+	for _, dir := range slices.DeleteFunc(streams, func(dir string) bool { return dir == streamOfLastRelease }) {
+		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
+			n, _, tr := startOnStream(t, "n2", dialRecording)
+			replay(t, tr, filepath.Join(dir, "bulk"))
+			require.Eventually(t, func() bool { return tr.Stats().Refused > 0 }, launch.Patience, time.Millisecond)
+			require.Empty(t, n.Status().Leader)
+		})
+	}
 }
 
 func dialRecording(context.Context, string) (net.Conn, error) {

@@ -5,7 +5,7 @@ package envelope
 import "fmt"
 
 // Release is the number of the newest release in CHANGELOG.md. The handshake of a connection carries it.
-const Release = 16
+const Release = 17
 
 // OldestRelease is the oldest release that may run in a group with this one.
 const OldestRelease = Release - 1

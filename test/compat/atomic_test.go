@@ -18,7 +18,7 @@ import (
 // expire early, and holds. Then the last release takes them back. testdata/typed/stored_atomic.go says what is in them.
 func TestLongAtomicStored(t *testing.T) {
 	long(t)
-	continueTyped(t, "atomic.tar.gz", "stored_atomic", "stored_steps", "atomic")
+	continueTyped(t, "atomic.tar.gz", "stored_atomic", "stored_steps", "options", "atomic")
 }
 
 // TestLongUpgradeOfAnAtomicService takes three members with atomic commands and compression from the last release to this
@@ -26,8 +26,8 @@ func TestLongAtomicStored(t *testing.T) {
 // leader of either version, those must change nothing and stop nobody. The group is held for the first steps.
 func TestLongUpgradeOfAnAtomicService(t *testing.T) {
 	long(t)
-	g := startHeldAtomicGroup(t, lastRelease.source(t).typedVersion(t, "old", "atomic", "atomic_routes"),
-		checkout(t).typedVersion(t, "new", "atomic", "atomic_routes"))
+	g := startHeldAtomicGroup(t, lastRelease.source(t).typedVersion(t, "old", "options", "atomic", "atomic_routes"),
+		checkout(t).typedVersion(t, "new", "options", "atomic", "atomic_routes"))
 	a, b, c := g.members[0], g.members[1], g.members[2]
 	// The long name of the counter makes each command worth compressing.
 	endLoad, endBadLoad := g.load(strings.Repeat("load", 100), g.members), g.badLoad()
@@ -69,7 +69,8 @@ func TestLongUpgradeOfAnAtomicService(t *testing.T) {
 // TestLongUpgradeThatOptsInToAtomic takes a typed service under load from a program without atomic commands to one with them.
 func TestLongUpgradeThatOptsInToAtomic(t *testing.T) {
 	long(t)
-	g := startTypedGroup(t, lastRelease.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "atomic", "atomic_routes"))
+	g := startTypedGroup(t, lastRelease.source(t).typedVersion(t, "old", "no_rollback"),
+		checkout(t).typedVersion(t, "new", "options", "atomic", "atomic_routes"))
 	a, b := g.members[0], g.members[1]
 	endLoad := g.load("load", g.members)
 

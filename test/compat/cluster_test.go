@@ -44,7 +44,7 @@ func TestLongClusterStored(t *testing.T) {
 // the last release takes them back. testdata/typed/stored_cluster.go says what is in them.
 func TestLongClusterOnDiskStored(t *testing.T) {
 	long(t)
-	continueTyped(t, "cluster-disk.tar.gz", "stored_cluster", "stored_steps", "atomic", "devices")
+	continueTyped(t, "cluster-disk.tar.gz", "stored_cluster", "stored_steps", "options", "atomic", "devices")
 }
 
 // TestLongUpgradeOfACluster takes a typed cluster from the last release to this checkout, under load and one process at a

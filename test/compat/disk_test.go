@@ -15,7 +15,7 @@ import (
 // what is in them.
 func TestLongDiskStored(t *testing.T) {
 	long(t)
-	continueTyped(t, "disk.tar.gz", "stored_disk", "stored_steps", "atomic", "devices")
+	continueTyped(t, "disk.tar.gz", "stored_disk", "stored_steps", "options", "atomic", "devices")
 }
 
 // TestLongUpgradeOfAStateOnDisk takes two members on disk and one in memory from the last release to this checkout and back,
@@ -52,7 +52,7 @@ func TestLongUpgradeOfAStateOnDisk(t *testing.T) {
 }
 
 // diskFiles are the files of testdata/typed that give a member's program a state on disk.
-var diskFiles = []string{"atomic", "devices", "devices_routes"}
+var diskFiles = []string{"options", "atomic", "devices", "devices_routes"}
 
 // diskGroup runs testdata/typed/process.go with the routes of devices_routes.go.
 type diskGroup struct {

@@ -71,68 +71,22 @@ func startKeyless(t *testing.T, old, current version, args ...string) *keyless {
 func (g *keyless) upgradeAndRollBack() {
 	a, b, c := g.members[0], g.members[1], g.members[2]
 	endLoad := g.load()
-	g.slip(a)
-	require.NotZero(g.t, g.ledger(a).Slips, "release 15 does not roll back")
-
-	g.restart(a, g.new)
-	for _, leader := range []*member{a, b} {
-		g.operate(leader, "transfer", leader.id)
-		g.requireRefusal(a, g.write(b))
-		g.requireRefusal(b, g.write(a))
-	}
-	g.restart(b, g.new)
-	g.compareStates()
-
-	// The first attempt reaches the last old member. Its retry must be refused after that member's upgrade, and after restarts
-	// that replay nothing of the upgrade.
-	early := g.write(c)
-	g.restart(c, g.new)
 	for _, m := range g.members {
-		g.requireRefusal(m, early)
-	}
-	eventually(g.t, "a failed command is rolled back", func() error {
-		before := g.ledger(a).Slips
-		g.slip(a)
-		if after := g.ledger(a).Slips; after != before {
-			return fmt.Errorf("the slips have risen from %d to %d", before, after)
+		// The first attempt reaches the old release, and its retries both releases.
+		early := g.write(m)
+		g.restart(m, g.new)
+		g.requireOnce(early)
+		for _, leader := range []*member{a, c} {
+			g.operate(leader, "transfer", leader.id)
+			g.requireOnce(g.write(b))
 		}
-		return nil
-	})
-	for _, m := range g.members {
-		g.operate(m, "snapshot")
-		m.kill()
-		m.start(g.new)
-		g.requireRefusal(m, early)
+		g.compareStates()
 	}
-	endLoad()
-
-	// A shorter lifetime of keys stands in for the hour. The keys of package client have their own expiry.
-	for _, m := range g.members {
-		m.args = append(m.args, "--keep-keys=1s")
-		m.shutDown()
-		m.start(g.new)
-	}
-	for _, m := range g.members {
-		name := g.write(a)
-		eventually(g.t, fmt.Sprint(m, " serves retries"), func() error { return g.attempt(m, name, true) })
-		require.Equal(g.t, 1, g.ledger(m).Counts[name])
-	}
-	for _, m := range g.members {
-		m.args = m.args[:len(m.args)-1]
-	}
-	endLoad = g.load()
 	g.await("writes whose answer was lost", &g.recovered)
-	endLoad()
-
-	// With its usual lifetime, a member that restarts is still within the hour.
 	for _, m := range g.members {
-		m.shutDown()
-		m.start(g.new)
-	}
-	endLoad = g.load()
-	for _, m := range g.members {
+		late := g.write(m)
 		g.restart(m, g.old)
-		g.requireRefusal(c, g.write(m))
+		g.requireOnce(late)
 		g.compareStates()
 	}
 	endLoad()
@@ -193,27 +147,13 @@ func (g *keyless) write(m *member) (name string) {
 	return name
 }
 
-// requireRefusal retries an applied write on m, which must refuse it.
-func (g *keyless) requireRefusal(m *member, name string) {
+// requireOnce retries an applied write on each member, which must answer it without applying it again.
+func (g *keyless) requireOnce(name string) {
 	g.t.Helper()
-	eventually(g.t, fmt.Sprint(m, " refuses a retry"), func() error {
-		err := g.attempt(m, name, true)
-		require.Error(g.t, err, "the retry on %v", m)
-		if !strings.Contains(err.Error(), "so the retry has not run") {
-			return err
-		}
-		return nil
-	})
-	require.Equal(g.t, 1, g.ledger(m).Counts[name])
-}
-
-func (g *keyless) slip(m *member) {
-	eventually(g.t, "a command fails", func() error {
-		if _, err := m.call("POST", "/slips"); !strings.Contains(fmt.Sprint(err), "it has slipped") {
-			return fmt.Errorf("the error is %v", err)
-		}
-		return nil
-	})
+	for _, m := range g.members {
+		eventually(g.t, fmt.Sprint(m, " answers a retry"), func() error { return g.attempt(m, name, true) })
+		require.Equal(g.t, 1, g.ledger(m).Counts[name])
+	}
 }
 
 type ledger struct {
@@ -301,7 +241,9 @@ func (g *keyless) writeThrough(ctx context.Context, c *http.Client, link *lossyL
 
 func (g *keyless) checkAnswers() {
 	for _, m := range g.members {
-		counts := g.ledger(m).Counts
+		l := g.ledger(m)
+		require.Zero(g.t, l.Slips, "the failed commands that %v has not rolled back", m)
+		counts := l.Counts
 		for name, count := range counts {
 			require.Equal(g.t, 1, count, "the write %s on %v", name, m)
 		}

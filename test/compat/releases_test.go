@@ -11,12 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const (
-	// release11 is too old to be a peer.
-	release11 release = "v0-cbd12538"
-	// release15 has two golden files of its own: keys in sessions, and a typed program without a mode.
-	release15 release = "v0-69359edc"
-)
+// release15 is too old to be a peer. It has two golden files of its own: keys in sessions, and a typed program without a mode.
+const release15 release = "v0-69359edc"
 
 // releases are the directories in testdata, oldest first.
 var releases = []release{
@@ -28,11 +24,12 @@ var releases = []release{
 	"v0-7e6833ab", // 8
 	"v0-e1e812e4", // 9
 	"v0-cb961794", // 10
-	release11,
+	"v0-cbd12538", // 11
 	"v0-75656df9", // 12
 	"v0-aea304da", // 13
 	"v0-f2be1fa8", // 14
 	release15,
+	"v0-419fc44a", // 16
 }
 
 // lastRelease is the only release that runs beside this checkout. Of the others, only the stored data is tested.

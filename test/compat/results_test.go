@@ -53,21 +53,14 @@ func TestLongUpgradeWithResults(t *testing.T) {
 	for _, m := range u.members {
 		send(m, "1", first)
 	}
-	// Only release 15 needs the exceptions for its snapshots and its answers.
+	// A new process decodes a result once it has returned that type itself.
 	u.catchUpBySnapshot(a, c)
-	send(a, "1", withoutTypes.except(answers{"wrapped": "refused is=false as=false: queue: empty"}))
-
+	send(a, "1", withoutTypes)
 	send(c, "2", first)
-	u.catchUpBySnapshot(c, b)
-	send(c, "2", withoutTypes.except(answers{
-		"sentinel": "refused is=false as=false: empty",
-		"wrapped":  "refused is=false as=false: queue: empty; error tree [-\\w ]+",
-		"custom":   "refused is=false as=false: more than 7; error tree [-\\w]+",
-	}))
+	send(a, "1", first)
 
-	// The old release passes on what it can't read. A new process decodes that once it has returned the types.
-	u.catchUpBySnapshot(a, c)
-	send(a, "2", withoutTypes)
+	u.catchUpBySnapshot(c, b)
+	send(c, "2", withoutTypes)
 	send(b, "3", first)
-	send(a, "2", first)
+	send(c, "2", first)
 }

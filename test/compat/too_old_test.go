@@ -10,11 +10,11 @@ import (
 )
 
 // TestLongTooOldMemberIsRefused lets a sole voter add an empty learner, so that the voter dials. Whichever of the two runs
-// release 11, the other must log the step, and the learner must get no entry.
+// release 15, the other must log the step, and the learner must get no entry.
 func TestLongTooOldMemberIsRefused(t *testing.T) {
 	long(t)
 	current := checkout(t).serviceVersion(t, "new", "member")
-	tooOld := version{name: "release 11", service: release11.source(t).buildService(t, "member")}
+	tooOld := version{name: "release 15", service: release15.source(t).buildService(t, "member")}
 	for name, versions := range map[string][2]version{"old dials new": {tooOld, current}, "new dials old": {current, tooOld}} {
 		t.Run(name, func(t *testing.T) {
 			members := membersOf("", newProcesses(t, 3)[:2]...)
@@ -34,7 +34,7 @@ func TestLongTooOldMemberIsRefused(t *testing.T) {
 				add.Env = []string{"RAFTCTL_ADDR=http://" + voter.http + "/raft"}
 				// The command may succeed or fail, because a learner need not be reachable.
 				out, _ := add.CombinedOutput()
-				if !strings.Contains(refuses.running.Log(), "through release 15") {
+				if !strings.Contains(refuses.running.Log(), "through release 16") {
 					return errors.New("it has not, and raftctl prints: " + string(out))
 				}
 				return nil

@@ -13,7 +13,6 @@ import (
 func TestUpgradeFromLastRelease(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t, "queue")
-	r.run("sed -i /onePodPerNode/d queue.yaml")
 	r.set("image: queue:last")
 	r.run(strings.Replace(upgrade, "./deploy", "$K/out/last/deploy", 1))
 	r.startLoad([]string{""})
@@ -25,9 +24,7 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	}
 	requireImages("queue:last")
 
-	// The three pods share the only node, so with the default the first new pod could not be scheduled.
-	r.refuse(upgrade+" --set image=queue:1", "onePodPerNode: false")
-	upgradeBoth := func() { r.apply("image: queue:1", "onePodPerNode: false") }
+	upgradeBoth := func() { r.apply("image: queue:1") }
 	r.loaded("the upgrade from the last release", 3, upgradeBoth)
 	requireImages("queue:1")
 	r.loaded("the rollback to it", 3, r.rollBack)

@@ -126,11 +126,8 @@ type typedProgram struct {
 	write, dear, row *typed.CommandOf[typedArgument, int]
 }
 
-// noRollback is set by a file that the last release does not compile. Only release 15 needs that, because it lacks the option.
-var noRollback []typed.Option
-
 func newTypedProgram(k kind, m *member) (program, fsm.StateMachine) {
-	options := map[kind][]typed.Option{typedKind: noRollback, atomicKind: {typed.Atomic()}, isolatedKind: {typed.Isolated()}}
+	options := map[kind][]typed.Option{typedKind: {typed.NoRollback()}, isolatedKind: {typed.Isolated()}}
 	app := typed.New[typedState](options[k]...)
 	run := func(s *typedState, _ raft.Entry, a typedArgument) (int, error) {
 		time.Sleep(m.runTime(a.Cost, 1))

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/switches"
-	"github.com/jraft-go/jraft/typed"
 )
 
 var releaseFlag = flag.String("release", "", "the `commit` that TestLongLastRelease compares with; by default the newest release")
@@ -25,8 +24,6 @@ var workloadFiles = []string{
 	"checker_test.go", "deployment_test.go", "draw_test.go", "group_test.go", "machines_test.go", "overload_test.go", "play_test.go",
 	"release_main_test.go", "service_test.go", "stop_test.go", "workload_test.go",
 }
-
-func init() { noRollback = []typed.Option{typed.NoRollback()} }
 
 // hastyCallsBehindBurst is a seed whose steady calls have deadlines of 1 s, and meet a burst of 2.7 s with deadlines of 10 s.
 const hastyCallsBehindBurst = 332716966874

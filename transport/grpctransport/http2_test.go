@@ -144,4 +144,4 @@ func fetchRequest(t testing.TB) []byte {
 	return messageOf(wire, len(wire))
 }
 
-var knowsCluster = []string{"jraft-wire", "1", "jraft-cluster", "c", "jraft-process", "p"}
+var knowsCluster = []string{"jraft-wire", "1", "jraft-release", "999", "jraft-cluster", "c", "jraft-process", "p"}

@@ -52,7 +52,7 @@ func openWith(t testing.TB, change Option, opts ...Option) *Transport {
 }
 
 func newHello(cluster, addr string) metadata.MD {
-	return metadata.Pairs("jraft-wire", "1", "jraft-cluster", cluster, "jraft-addr", addr, "jraft-process", "p")
+	return metadata.Pairs("jraft-wire", "1", "jraft-release", "999", "jraft-cluster", cluster, "jraft-addr", addr, "jraft-process", "p")
 }
 
 func dialPlain(addr string) (*grpc.ClientConn, error) {

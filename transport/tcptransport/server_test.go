@@ -82,8 +82,8 @@ func (s server) greet(sent ...[]byte) reader {
 }
 
 var (
-	forCalls  = appendHello(preface(), mesh.Header{"jraft-wire": {"1"}, "jraft-cluster": {"c"}, "jraft-process": {"p"}})
-	forStream = appendHello(preface(), mesh.Header{"jraft-wire": {"1"}, "jraft-cluster": {"c"},
+	forCalls  = appendHello(preface(), mesh.Header{"jraft-wire": {"1"}, "jraft-release": {"999"}, "jraft-cluster": {"c"}, "jraft-process": {"p"}})
+	forStream = appendHello(preface(), mesh.Header{"jraft-wire": {"1"}, "jraft-release": {"999"}, "jraft-cluster": {"c"},
 		"jraft-addr": {"a:1"}, "jraft-process": {"p"}, "jraft-lane": {"control"}, "of-a-later-release": {"x"}})
 )
 

@@ -36,10 +36,6 @@ const (
 	keyExpires = "jraft-expires" // milliseconds until the dialing side's certificate expires
 	keyLane    = "jraft-lane"
 
-	// keyRevision has the newest protocol revision that the receiving side of a stream understands. Only release 15 needs
-	// it, and would otherwise send no envelopes.
-	keyRevision = "jraft-revision"
-
 	// keyCertificate has the opener's report of the server's certificate; see [ReportCertificate].
 	keyCertificate = "jraft-certificate"
 	// keyRecheck has the milliseconds after which the server wants a new stream, with a new report.
@@ -95,13 +91,9 @@ func verifyHello(h Header, cluster string) error {
 // isTooOld reports whether the sender of a handshake runs a release before [envelope.OldestRelease]. A later release than
 // this one is accepted, because only that release knows which earlier ones it can run beside.
 func isTooOld(h Header) bool {
-	// Releases before 14 have no process ID.
-	if processIn(h) == "" {
-		return true
-	}
-	// Only release 15 needs a handshake without a number to be accepted. That lets release 14 pass too.
+	// Releases before 16 send no number.
 	release, err := strconv.Atoi(single(h, keyRelease))
-	return err == nil && release < envelope.OldestRelease
+	return err != nil || release < envelope.OldestRelease
 }
 
 // processIn returns the process ID in a handshake header, or "" if there is no valid one.
@@ -197,8 +189,5 @@ func (t *Transport) Welcome(r *Remote) Header {
 		h.set(keyExpires, strconv.FormatInt(r.remaining().Milliseconds(), 10))
 	}
 	t.askForRecheck(h, r.reported)
-	if r.lane != "" {
-		h.set(keyRevision, strconv.Itoa(int(envelope.Newest)))
-	}
 	return h
 }

@@ -12,9 +12,6 @@ import (
 
 const childVariable = "JRAFT_OWN_NAMESPACES"
 
-// IsInside reports whether this process was started by [Run].
-func IsInside() bool { return os.Getenv(childVariable) != "" }
-
 // Run runs test as a subtest for each case, in a process with the new namespaces that the flags name.
 func Run(t *testing.T, flags uintptr, cases []string, test func(t *testing.T, name string)) {
 	if os.Getenv("JRAFT_LONG") != "1" {

@@ -54,7 +54,6 @@ func main() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "compat", Node: node.Options{ElectionTimeout: 300 * time.Millisecond}})
 	peers := flag.String("peers", "", "the voters, or a cluster's seeds")
 	manyGroups := flag.Bool("many-groups", false, "run a cluster")
-	keep := flag.Duration("keep-keys", 0, "the lifetime of a key")
 	flag.Parse()
 	config.Authorize = func(*http.Request) error { return nil } // the test sends no password
 	voters, err := raft.ParsePeers(*peers)
@@ -62,7 +61,7 @@ func main() {
 		log.Fatal(err)
 	}
 
-	app := typed.New[ledger](typed.KeyLimits(*keep, 0, 0))
+	app := typed.New[ledger]()
 	count, slip := typed.Command(app, "count", (*ledger).count), typed.Command(app, "slip", (*ledger).slip)
 	read := typed.Query(app, "read", (*ledger).read)
 	routes := func(group func() typed.Target, mux *http.ServeMux) {
