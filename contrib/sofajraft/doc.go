@@ -1,7 +1,7 @@
 // Package sofajraft lets a member of this library join a group of sofa-jraft, the Java library. It
 // is a transport that speaks the gRPC protocol of sofa-jraft. The member can be a learner, a voter
 // and the leader, and snapshots work in both directions. So a group can move from Java to Go member
-// by member, and back. https://github.com/jraft-go/jraft/blob/main/docs/migrate/MIGRATION.md is the guide.
+// by member, and back. https://github.com/jraft-go/jraft/blob/main/docs/migrate/FROM_SOFA_JRAFT.md#migrate-a-running-group is the guide.
 //
 //	t, err := sofajraft.Listen("10.0.0.4:8081", sofajraft.Options{Dir: "/var/lib/raft/transport"})
 //	...

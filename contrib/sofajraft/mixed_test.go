@@ -247,7 +247,7 @@ func TestJoinByLogAndLead(t *testing.T) {
 	c.requireSame()
 }
 
-// The way that docs/migrate/MIGRATION.md recommends: first a learner, and then a voter with the same data.
+// The way that docs/migrate/FROM_SOFA_JRAFT.md#migrate-a-running-group recommends: first a learner, and then a voter with the same data.
 func TestLearnerBecomesVoter(t *testing.T) {
 	c := newCluster(t, 2)
 	c.add(100)

@@ -35,7 +35,7 @@ type Options struct {
 	// Bind is the address to listen on, if it differs from the address at which other members reach this process.
 	Bind string
 	// Logger is used to report Raft messages that can't be translated, and snapshots that can't be sent.
-	// https://github.com/jraft-go/jraft/blob/main/docs/migrate/MIGRATION.md explains these log lines. The default is [slog.Default].
+	// https://github.com/jraft-go/jraft/blob/main/docs/migrate/FROM_SOFA_JRAFT.md#migrate-a-running-group explains these log lines. The default is [slog.Default].
 	Logger *slog.Logger
 }
 

@@ -4,7 +4,7 @@
 //
 // It starts two members in Java and one here, kills the leader, transfers leadership to Go and
 // back, and compares the states. It needs a JDK of version 25 or later and Maven, and says so if
-// they are missing. docs/migrate/MIGRATION.md explains how to move a group of your own.
+// they are missing. docs/migrate/FROM_SOFA_JRAFT.md#migrate-a-running-group explains how to move a group of your own.
 package main
 
 import (
