@@ -48,7 +48,7 @@ func (r *run) mayBeCopied(w *call) bool {
 }
 
 // deletionWaited reports whether a deletion has waited for the deliveries of w's group since the timer of w was due. As
-// docs/cluster/CLUSTER_REFERENCE.md says, the timer may then be late.
+// docs/cluster/GUIDE.md says, the timer may then be late.
 func (r *run) deletionWaited(w *call) bool {
 	return slices.ContainsFunc(r.judge.records[w.name], func(c *call) bool {
 		return c.kind == deletion && c.ended > w.began+delayOf(w.item)

@@ -54,7 +54,7 @@ func (r *run) checkRepairCrossesACut(d dice) {
 const changeCrossesACut = "a change crosses a cut"
 
 // checkChangesCrossACut sends [Resume] through each machine, because that command needs nothing but the directory.
-// docs/cluster/CLUSTER_REFERENCE.md promises success only if the directory group has a second voter, which can take over as leader.
+// By docs/internals/EXCUSES.md, success is promised only if the directory group has a second voter, which can take over as leader.
 func (r *run) checkChangesCrossACut(ends []*machine) {
 	r.observe()
 	if len(r.directory.conf.Voters) < 2 {
