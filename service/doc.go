@@ -30,5 +30,5 @@
 // [RunMachine] runs a plain [fsm.StateMachine]. A program with its own main, or with a [node.Host],
 // can use each part without the others: [Flags], [Config.ListenRaft] for the transport,
 // [Config.ListenHTTP] for probes, admin routes and graceful shutdown, and [Reply] for errors.
-// See https://github.com/jraft-go/jraft/blob/main/docs/service/SERVER_AND_CLIENT.md.
+// See https://github.com/jraft-go/jraft/blob/main/docs/service/HTTP.md#serve-a-plain-state-machine.
 package service

@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/service"
 )
 
-// This file has the code of docs/service/SERVER_AND_CLIENT.md.
+// This file has the code of docs/service/HTTP.md.
 
 func serveCounter(ctx context.Context, config *service.Config) error {
 	// readme:begin
@@ -64,11 +64,9 @@ func TestServerAndClient(t *testing.T) {
 	}()
 
 	urls := []string{"http://" + launch.Addr(t), "http://" + addr} // the first member is down
-	// readme:begin
 	members := client.New(urls...) // such as "https://10.0.0.1:8080"
 	c := &http.Client{Transport: members}
 	total, err := client.Call[int64](ctx, c, "POST", "/count", nil)
-	// readme:end
 	require.NoError(t, err)
 	require.EqualValues(t, 1, total)
 
