@@ -64,7 +64,7 @@ func TestServerAndClient(t *testing.T) {
 	}()
 
 	urls := []string{"http://" + launch.Addr(t), "http://" + addr} // the first member is down
-	members := client.New(urls...) // such as "https://10.0.0.1:8080"
+	members := client.New(urls...)                                 // such as "https://10.0.0.1:8080"
 	c := &http.Client{Transport: members}
 	total, err := client.Call[int64](ctx, c, "POST", "/count", nil)
 	require.NoError(t, err)
