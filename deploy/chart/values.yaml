@@ -4,6 +4,7 @@ imagePullPolicy: ""
 imagePullSecrets: []
 
 # The name of the StatefulSet and the Service, called NAME below. The default is the release's name. It can't be changed later.
+# In a parent chart, give each alias its own name. The chart accepts the value enabled, for the parent's condition.
 fullnameOverride: ""
 
 # The number of pods. Change it at any time, but keep it at or above voters.
@@ -16,6 +17,11 @@ onePodPerNode: true
 
 # Where the pods keep the state: memory, or disk for their volumes. By default the program decides. A program that
 # doesn't set Config.Node.State refuses disk. One from before release 9 refuses both.
+# Before a move to disk, raise the memory in resources. A pod is not ready while it moves its state or builds an index. If that
+# may take longer than terminationGracePeriodSeconds, raise that value in an earlier rollout, because the next pod waits no longer.
+# With more pods than voters, also keep --dead-after above that time.
+# With a state on disk, inspect and the backup job load a backup into /tmp, on the node's disk. To use a volume instead, mount it
+# with volumeMounts, and name it as TMPDIR in env.
 typedState: ""
 # How long deleted data may stay on the volumes, such as 30d, or "off" in quotes for no archive of the log. By default the
 # archive keeps 35 days, and other files have no limit. A program from before release 11 refuses this value.
@@ -35,12 +41,15 @@ storage:
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 
-# For how long a pod that is told to stop may wait for the others, or hand over its replicas.
+# For how long a pod that is told to stop may wait for the others, or hand over its replicas. Pods that are deleted together
+# stop one at a time. An unready pod waits too, because the others may need its vote, unless no pod is ready for 20 seconds.
+# A cluster hands over four replicas at a time, so raise this value before you shrink a cluster by thousands of replicas.
 terminationGracePeriodSeconds: 1800
 
 # An existing Secret with tls.crt, tls.key and ca.crt, such as cert-manager writes. The certificate
 # needs the usages server and client, and the name *.NAME-members.NAMESPACE.svc. Add the names that
 # clients use, such as NAME and NAME.NAMESPACE.svc.
+# raftctl in a pod then finds the pod through DNS, whose cache may have the old address for half a minute after a restart.
 # Without it, the chart makes an authority, and signs a certificate at each upgrade.
 tlsSecret: ""
 # An existing Secret whose ca.crt the pods trust instead of the one in tlsSecret. You need it to change the authority.
@@ -70,12 +79,13 @@ backup:
     existingClaim: ""
   rclone:
     # Where rclone copies the backups, such as store:bucket/queue. It deletes nothing there.
+    # A failed copy fails the job, and the next job catches up.
     destination: ""
     # An existing Secret with rclone's environment variables, such as RCLONE_CONFIG_STORE_TYPE.
     envSecret: ""
     image: rclone/rclone:1.71
-  # By default, the jobs have the members' account, without its token. If the bucket needs a cloud identity, give them
-  # their own, so that the members can't reach the bucket.
+  # The jobs get the admin password. By default, they have the members' account, without its token. If the bucket needs a cloud
+  # identity, such as the annotation eks.amazonaws.com/role-arn, give them their own, so that the members can't reach the bucket.
   serviceAccount:
     create: false
     # With create, the default is NAME-backup.
@@ -99,7 +109,9 @@ service:
   loadBalancerSourceRanges: []
   externalTrafficPolicy: ""
 
-# The pods need this account's token to reach the API server.
+# The pods need this account's token to reach the API server. They may read and delete each other, read their StatefulSet and
+# namespace, and change the ConfigMap NAME-bootstrap. They can read no Secret through the API. Without the API server they go on
+# serving, but wait only 15 seconds before they stop.
 serviceAccount:
   create: true
   # The default is NAME.
@@ -127,6 +139,7 @@ volumeMounts: []
 # Overrides for the containers, which by default have no capabilities and a read-only root file system.
 securityContext: {}
 # On OpenShift, the chart leaves out the ids that are 65532, and the namespace's own ids apply.
+# With helm template, add --api-versions security.openshift.io/v1 for that.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -54,7 +54,7 @@ func newRelease(t *testing.T, name string) *release {
 	require.Equal(t, os.Getenv("K")+"/kubeconfig", os.Getenv("KUBECONFIG"), "kube.sh sets these")
 	var manual []byte
 	for _, page := range []string{
-		"operate/KUBERNETES", "operate/HELM_TROUBLESHOOTING", "operate/HELM_UNDO", "BACKUPS", "cluster/OPERATE",
+		"operate/KUBERNETES", "BACKUPS", "cluster/OPERATE",
 		"service/POINT_IN_TIME_RECOVERY",
 	} {
 		text, err := os.ReadFile("docs/" + page + ".md")
