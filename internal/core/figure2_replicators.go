@@ -8,14 +8,17 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// This file is all that a follower's [replicator.Replicator] can ask of the core. It changes none of the paper's rules.
+// This file connects the leader to the [replicator.Replicator] of each follower, which sends the entries and snapshots
+// (replicator/replicator.go). What a Replicator may ask about snapshots is in snapshot_policy.go.
 
-// asLeader implements [replicator.Leader].
+// asLeader implements [replicator.Member].
 type asLeader struct{ c *Core }
 
 func (l asLeader) Now() time.Duration      { return l.c.now }
 func (l asLeader) Log() replicator.Log     { return &l.c.log }
 func (l asLeader) FirstToSend() raft.Index { return l.c.firstToSend() }
+
+func (l asLeader) IsVoter(id raft.PeerID) bool { return l.c.configuration().IsVoter(id) }
 
 func (l asLeader) Options() replicator.Options {
 	o, t := &l.c.o, &l.c.times
@@ -25,18 +28,7 @@ func (l asLeader) Options() replicator.Options {
 	}
 }
 
-func (l asLeader) SnapshotPolicy(id raft.PeerID) replicator.SnapshotPolicy {
-	c := l.c
-	return replicator.SnapshotPolicy{
-		FirstToOffer:  c.firstToOffer(),
-		Stateless:     c.stateless(),
-		Ineligible:    !c.mayBeSentState(c.peer(id)),
-		Withheld:      c.skipWithholds(id),
-		SnapshotFirst: c.sendsSnapshotFirst(id),
-		Voter:         c.configuration().IsVoter(id),
-	}
-}
-
+// Send also records the highest probe number of the term, at which the probes of a new Replicator continue.
 func (l asLeader) Send(to raft.PeerID, body raft.Body) {
 	if b, ok := body.(*message.AppendEntries); ok {
 		l.c.leading.lastProbe = max(l.c.leading.lastProbe, b.Probe)
@@ -46,13 +38,6 @@ func (l asLeader) Send(to raft.PeerID, body raft.Body) {
 
 func (l asLeader) Fetch(to raft.PeerID, lo, hi raft.Index, maxBytes int) {
 	l.c.fetch(to, lo, hi, maxBytes)
-}
-
-func (l asLeader) Save(urgent bool) {
-	if urgent {
-		l.c.saveAgainAt = 0
-	}
-	l.c.saveAgain()
 }
 
 // firstToSend returns the first entry that this leader may send. A follower that needs an earlier

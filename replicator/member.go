@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Leader is the member on which a [Replicator] runs. The Replicator never stores its Leader, so that a member can be
-// copied.
-type Leader interface {
+// Member is all that a [Replicator] needs of the leader in which it runs. A Replicator never stores its Member, so that
+// the leader's state can be copied.
+type Member interface {
 	// Now returns the monotonic time of the input that is being handled.
 	Now() time.Duration
 	// Log returns the leader's log.
@@ -18,8 +18,8 @@ type Leader interface {
 	// FirstToSend returns the first entry that the leader may send. A follower that needs an earlier entry gets a
 	// snapshot.
 	FirstToSend() raft.Index
-	// SnapshotPolicy says which snapshots a follower may get. It is not called for a follower that keeps up with the log.
-	SnapshotPolicy(raft.PeerID) SnapshotPolicy
+	// IsVoter reports whether a follower is a voter.
+	IsVoter(raft.PeerID) bool
 
 	// Send queues a message in the leader's term.
 	Send(raft.PeerID, raft.Body)
@@ -29,6 +29,20 @@ type Leader interface {
 	// Save requests a new snapshot. Requests are rate-limited unless they are urgent. The leader answers with
 	// [Replicator.OnSaved] or [Replicator.OnSaveFailed].
 	Save(urgent bool)
+
+	// The remaining methods say which snapshots a follower may get.
+
+	// Stateless reports whether the leader has no state to send, because it is a witness or has lost its snapshot.
+	Stateless() bool
+	// FirstToOffer returns the index that a snapshot must cover before the leader may send it.
+	FirstToOffer() raft.Index
+	// MayInstall reports whether a follower may begin to install a snapshot.
+	MayInstall(raft.PeerID) bool
+	// WithholdsSnapshot reports whether a follower must not get the newest snapshot for now.
+	WithholdsSnapshot(raft.PeerID) bool
+	// SendsSnapshotFirst reports whether a follower, if it is empty, must get the snapshot although the log still has
+	// entry 1.
+	SendsSnapshotFirst(raft.PeerID) bool
 }
 
 // Log is a read-only view of the leader's log.
@@ -58,28 +72,13 @@ type Log interface {
 // Options are the leader's settings. The timeouts may change between calls.
 type Options struct {
 	// MaxEntryBytes is the size of the largest entry that the transport can send, or 0 if there is no limit.
-	MaxEntryBytes                      int
-	ElectionTimeout, HeartbeatInterval time.Duration
+	MaxEntryBytes     int
+	ElectionTimeout   time.Duration
+	HeartbeatInterval time.Duration
 	// ProbeTimeout is how long the leader waits for a reply before it checks whether a message was lost.
 	ProbeTimeout time.Duration
 	// CatchUpTimeout is how long a lagging follower may make no progress before it counts as stuck.
 	CatchUpTimeout time.Duration
 	// LargeEntryTimeout is how long the leader retries a large entry before it sends a snapshot instead.
 	LargeEntryTimeout time.Duration
-}
-
-// SnapshotPolicy says which of the leader's snapshots one follower may get.
-type SnapshotPolicy struct {
-	// FirstToOffer is the index that a snapshot must cover before it may be sent.
-	FirstToOffer raft.Index
-	// Stateless is set if the leader has no state to send, because it is a witness or has lost its snapshot.
-	Stateless bool
-	// Ineligible is set if the follower must not begin to install a snapshot.
-	Ineligible bool
-	// Withheld is set if the follower must not get the newest snapshot for now.
-	Withheld bool
-	// SnapshotFirst is set if an empty follower must get the snapshot although the log still has entry 1.
-	SnapshotFirst bool
-	// Voter is set if the follower is a voter.
-	Voter bool
 }

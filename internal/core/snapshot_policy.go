@@ -1,0 +1,28 @@
+package core
+
+import "github.com/jraft-go/jraft/raft"
+
+// This file tells a Replicator which snapshots its follower may get. In the paper, a follower gets the newest snapshot
+// if and only if it needs compacted entries. These methods of [asLeader] let the extensions change that rule.
+
+func (l asLeader) Stateless() bool                       { return l.c.stateless() }
+func (l asLeader) FirstToOffer() raft.Index              { return l.c.firstToOffer() }
+func (l asLeader) MayInstall(id raft.PeerID) bool        { return l.c.mayBeSentState(l.c.peer(id)) }
+func (l asLeader) WithholdsSnapshot(id raft.PeerID) bool { return l.c.skipWithholds(id) }
+
+// SendsSnapshotFirst applies the rule of empty_members.go.
+func (l asLeader) SendsSnapshotFirst(id raft.PeerID) bool {
+	c := l.c
+	meant, _ := c.intended(id)
+	isFull := !isWitness(meant) && !c.isOutgoingWitness(id)
+	canSupply := !c.stateless() && c.firstToOffer() != noSnapshot
+	return c.o.SnapshotFirst && isFull && canSupply
+}
+
+// Save lifts the rate limit of [Core.saveAgain] for an urgent request.
+func (l asLeader) Save(urgent bool) {
+	if urgent {
+		l.c.saveAgainAt = 0
+	}
+	l.c.saveAgain()
+}
