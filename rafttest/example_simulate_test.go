@@ -12,8 +12,6 @@ import (
 	"github.com/jraft-go/jraft/rafttest"
 )
 
-// readme:begin
-
 // store keeps a value for each key. The command "a=1" sets that of a, and "a" returns it.
 type store map[string]string
 
@@ -34,6 +32,8 @@ func (s store) Restore(r fsm.SnapshotReader) error {
 	clear(s)
 	return json.NewDecoder(r).Decode(&s)
 }
+
+// readme:begin
 
 // anyCommand sets or returns the value of one of three keys.
 func anyCommand(r *rand.Rand) []byte {

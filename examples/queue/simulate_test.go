@@ -10,8 +10,6 @@ import (
 	"github.com/jraft-go/jraft/rafttest"
 )
 
-// readme:begin
-
 func anyCommand(r *rand.Rand) []byte {
 	commands := [][]byte{enqueue.Encode("job"), claim.Encode(time.Second), ack.Encode(r.Uint64N(50))}
 	return commands[r.IntN(len(commands))]

@@ -17,7 +17,6 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// readme:begin
 // startCluster runs processes on a network in memory until the test ends, and creates two groups.
 func startCluster(t *testing.T, addrs ...string) (processes []*cluster.Cluster) {
 	network := transport.NewNetwork(1)
@@ -57,8 +56,6 @@ func TestKeyOutlivesAProcess(t *testing.T) {
 		}
 	})
 }
-
-// readme:end
 
 func TestKeysKeepTheirGroups(t *testing.T) {
 	// The check value of CRC-32 is 0xcbf43926.
