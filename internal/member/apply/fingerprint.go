@@ -18,6 +18,8 @@ type fingerprint struct {
 	// sum is a hash of the value. Equal values of the same type have equal hashes.
 	sum   uint64
 	bytes int // roughly how much memory the value holds
+	// values is how many nested values were hashed.
+	values int
 
 	cyclic bool // the value refers to itself, so gob would overflow the stack and crash
 	// guarded is true if a struct within the value was not hashed, because it contains a lock or an atomic, and so may
@@ -57,7 +59,6 @@ func fingerprintOf(value any) fingerprint {
 // walker computes a fingerprint. It calls no method of the value.
 type walker struct {
 	fingerprint
-	values int
 	// near and far detect cycles. They hold the pointers, maps and slices between the root and the current value: near the
 	// first ones, which saves most results an allocation, and far the rest, with their positions.
 	near [8]reference

@@ -65,7 +65,10 @@ func resultOf(value any) (result, Loss) {
 	}
 	// An error of an unregistered type must stay a refusal in a process that does not know the type.
 	if isError && !was.cyclic && (r.encoded == nil || r.encoded[0] != resultGob) {
-		if e := encodeError(refusal, r.encoded); e.encoded != nil {
+		switch e := encodeError(refusal, r.encoded); {
+		case e.isTooLarge():
+			return result{live: r.live}, lossOfTree(refusal)
+		case e.encoded != nil:
 			r.encoded = e.encoded
 			return r, e.loss
 		}

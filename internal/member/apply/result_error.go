@@ -33,21 +33,33 @@ var (
 
 	textErrorType   = reflect.TypeOf(errors.New(""))
 	statusErrorType = reflect.TypeFor[*callerr.StatusError]()
+	joinErrorType   = reflect.TypeOf(errors.Join(ErrNoResult))
 	// genericErrors are the types of errors that have nothing but their text, their status, and the errors that they wrap.
-	genericErrors = []reflect.Type{textErrorType, statusErrorType, reflect.TypeOf(errors.Join(ErrNoResult)),
+	genericErrors = []reflect.Type{textErrorType, statusErrorType, joinErrorType,
 		reflect.TypeOf(fmt.Errorf("%w", ErrNoResult)), reflect.TypeOf(fmt.Errorf("%w%w", ErrNoResult, ErrNoResult))}
 )
 
+// maxTreeWork limits the work of storing one error, in bytes that are printed, hashed or encoded. Each error in a tree covers all
+// that it wraps, so the work can grow much faster than the tree. A single error of maxResultBytes takes three times its size.
+const maxTreeWork = 4 * maxResultBytes
+
+// valueWork is the work of visiting one value by reflection, which takes about as long as hashing this many bytes.
+const valueWork = 64
+
 // errorID identifies an error in all processes, by its text and by its type or status.
-func errorID(err error) uint64 {
+func errorID(err error) uint64 { return idWithText(err, err.Error()) }
+
+// idWithText is [errorID] for an error whose text is known.
+func idWithText(err error, text string) uint64 {
 	kind := ""
 	if own, ok := err.(*callerr.StatusError); ok {
 		kind = strconv.Itoa(callerr.StatusOf(own))
-	} else if t := reflect.TypeOf(err); !slices.Contains(genericErrors, t) {
-		kind = t.String()
+	} else if !isGeneric(err) {
+		kind = reflect.TypeOf(err).String()
 	}
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(kind + " " + err.Error()))
+	_, _ = h.Write([]byte(kind + " "))
+	_, _ = h.Write([]byte(text))
 	return h.Sum64()
 }
 
@@ -55,28 +67,43 @@ func errorID(err error) uint64 {
 type errorEncoder struct {
 	encoded []byte
 	loss    Loss
+	tree    []treeError
+	// work counts toward maxTreeWork.
+	work int
 }
+
+// isTooLarge reports whether the error can't be stored. A part of its tree would not do, because [errors.Is] would then silently
+// fail for a retry.
+func (e *errorEncoder) isTooLarge() bool { return e.work > maxTreeWork }
 
 // encodeError returns the stored form of err, which must not be cyclic. own is the encoding of err by gob, or nil.
 //
-// It returns nil if err.Error panics, or if err is the zero value of a non-struct type, such as a nil *MyError. Such a value means
-// success, and must not be decoded as a failure.
+// The form is nil if err is too large, if err.Error panics, or if err is the zero value of a non-struct type, such as a nil *MyError.
+// Such a value means success, and must not be decoded as a failure.
 func encodeError(err error, own []byte) (e errorEncoder) {
 	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
 		return e
 	}
 	defer func() { _ = recover() }()
 	text := err.Error()
-	e.encoded = append(append(make([]byte, 0, len(text)+64), resultError), text...)
+	encoded := append(append(make([]byte, 0, len(text)+64), resultError), text...)
 
 	// The text may quote a client, who must not be able to choose a suffix. So a mark in the text makes its suffix mandatory.
 	if t := reflect.TypeOf(err); (t != textErrorType && t != statusErrorType) || strings.Contains(text, treeMark) {
-		e.encoded = append(e.encoded, treeMark...)
-		e.appendTree(err, own)
+		e.addTree(err, own)
+		if e.isTooLarge() {
+			return e
+		}
+		encoded = append(encoded, treeMark...)
+		for _, t := range e.tree {
+			word := binary.LittleEndian.AppendUint64(make([]byte, 0, errorIDBytes), t.id)
+			encoded = wordEncoding.AppendEncode(append(encoded, ' '), append(word, t.own...))
+		}
 	}
-	if status := statusOf(err); status != 0 || bytes.Contains(e.encoded, []byte(statusMark)) {
-		e.encoded = strconv.AppendInt(append(e.encoded, statusMark...), int64(status), 10)
+	if status := statusOf(err); status != 0 || bytes.Contains(encoded, []byte(statusMark)) {
+		encoded = strconv.AppendInt(append(encoded, statusMark...), int64(status), 10)
 	}
+	e.encoded = encoded
 	return e
 }
 
@@ -89,32 +116,71 @@ func statusOf(err error) int {
 	return 0
 }
 
-// appendTree appends the words for err and for the errors that it wraps. own is the encoding of err by gob, or nil.
-func (e *errorEncoder) appendTree(err error, own []byte) {
-	defer func() { _ = recover() }() // err may be a nil pointer
-	word := binary.LittleEndian.AppendUint64(make([]byte, 0, errorIDBytes), errorID(err))
-	e.encoded = wordEncoding.AppendEncode(append(e.encoded, ' '), append(word, own...))
+// addTree adds err, and then the errors that it wraps, to e.tree. own is the encoding of err by gob, or nil. It returns the text of
+// err, and an estimate of how many bytes a call of err.Error copies.
+func (e *errorEncoder) addTree(err error, own []byte) (text string, printing int) {
+	at, loss := len(e.tree), e.loss
+	defer func() {
+		// An error that can't be printed, such as a nil pointer, matches nothing.
+		if recover() != nil {
+			e.tree, e.loss = slices.Delete(e.tree, at, at+1), loss
+		}
+	}()
+	e.tree = append(e.tree, treeError{own: own})
+	e.work += errorIDBytes + len(own)
 	if own == nil && !isGeneric(err) && (e.loss.Type == nil || e.loss.OnlyType) {
 		e.loss = lossOfError(err)
 	}
-	switch wrapper := err.(type) {
-	case interface{ Unwrap() error }:
-		e.appendWrapped(wrapper.Unwrap())
-	case interface{ Unwrap() []error }:
-		for _, inner := range wrapper.Unwrap() {
-			e.appendWrapped(inner)
-		}
+	texts, below := e.addWrapped(err)
+	if !isGeneric(err) {
+		// Assume that its method Error prints all the wrapped errors again.
+		e.work += below
 	}
+	switch {
+	case e.isTooLarge():
+		return "", 0
+	case reflect.TypeOf(err) == joinErrorType:
+		// Its method Error would print the whole subtree again, which takes cubic time for errors that are joined in a loop.
+		text = strings.Join(texts, "\n")
+	case isGeneric(err):
+		// The error has stored its text.
+		text, below = err.Error(), 0
+	default:
+		text = err.Error()
+	}
+	e.work += len(text)
+	e.tree[at].id = idWithText(err, text)
+	return text, below + len(text)
 }
 
-func (e *errorEncoder) appendWrapped(err error) {
-	switch {
-	case err == nil:
-	case isGeneric(err):
-		e.appendTree(err, nil)
-	default:
-		e.appendTree(err, resultTypeOf(reflect.TypeOf(err)).encode(err, fingerprintOf(err)))
+// addWrapped calls [errorEncoder.addTree] for each error that err wraps, and returns their texts and the sum of their estimates.
+func (e *errorEncoder) addWrapped(err error) (texts []string, printing int) {
+	for _, inner := range unwrap(err) {
+		if inner == nil || e.isTooLarge() {
+			continue
+		}
+		var own []byte
+		if !isGeneric(inner) {
+			was := fingerprintOf(inner)
+			e.work += was.bytes + was.values*valueWork
+			own = resultTypeOf(reflect.TypeOf(inner)).encode(inner, was)
+		}
+		text, cost := e.addTree(inner, own)
+		texts, printing = append(texts, text), printing+cost
 	}
+	return texts, printing
+}
+
+// unwrap returns the errors that err wraps directly. Some of them may be nil.
+func unwrap(err error) []error {
+	defer func() { _ = recover() }() // err may be a nil pointer
+	switch wrapper := err.(type) {
+	case interface{ Unwrap() error }:
+		return []error{wrapper.Unwrap()}
+	case interface{ Unwrap() []error }:
+		return wrapper.Unwrap()
+	}
+	return nil
 }
 
 func isGeneric(err error) bool { return slices.Contains(genericErrors, reflect.TypeOf(err)) }
@@ -128,7 +194,7 @@ type storedError struct {
 	tree []treeError
 }
 
-// treeError is a decoded word of the suffix that begins with treeMark.
+// treeError is a word of the suffix that begins with treeMark.
 type treeError struct {
 	id uint64
 	// own is the error's encoding by gob. It is empty if gob does not reproduce the error.

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"reflect"
+	"runtime"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // These types are not registered with gob.
@@ -33,7 +35,8 @@ func TestStoredErrorMatchesLikeTheOriginal(t *testing.T) {
 	empty, missing, hidden := errors.New("empty"), &missingError{"a"}, &hiddenError{1}
 	notFound := callerr.NewStatusError(404, "empty")
 	gone := fmt.Errorf("gone: %w", notFound)
-	targets := []error{empty, missing, hidden, notFound, gone, callerr.NewStatusError(409, "empty"), codeError("empty"),
+	both := errors.Join(errors.Join(empty, missing), gone)
+	targets := []error{empty, missing, hidden, notFound, gone, both, callerr.NewStatusError(409, "empty"), codeError("empty"),
 		context.DeadlineExceeded, fs.ErrNotExist, syscall.ENOENT, errors.New("code 1"),
 		deniedError{1}, deniedError{2}, &deniedError{1}, &deniedError{2}}
 	var many []error
@@ -42,7 +45,7 @@ func TestStoredErrorMatchesLikeTheOriginal(t *testing.T) {
 	}
 	results := []error{fmt.Errorf("only quoted: %v", empty), &fs.PathError{Op: "get", Path: "a", Err: syscall.ENOENT},
 		fmt.Errorf("%w or %w", hidden, gone), errors.Join(append(many, empty)...),
-		fmt.Errorf("%w and %w", (*hiddenError)(nil), empty)}
+		fmt.Errorf("%w and %w", (*hiddenError)(nil), empty), errors.Join(hidden, both)}
 	for _, target := range targets {
 		results = append(results, target, fmt.Errorf("queue a: %w", target))
 	}
@@ -95,8 +98,10 @@ func TestErrorsOfAnUnknownTypeAreToldApartByTheirFields(t *testing.T) {
 
 // These formats never change. Release 15 has stored errors without the tree.
 func TestFormatOfStoredErrors(t *testing.T) {
-	notFound := callerr.NewStatusError(404, "not found")
+	notFound, a, b := callerr.NewStatusError(404, "not found"), errors.New("a"), errors.New("b")
 	for want, err := range map[string]error{
+		"a\nno: a\nb\nb; error tree bHdP8YR__g8 aBLDlM5VJEY -mWOtAdnxQc -mWOtAdnxQc Fc9Dr0k5N9s dvAR-3JAdgU -mWOtAdnxQc R2SOtAdmxQc " +
+			"R2SOtAdmxQc": errors.Join(errors.Join(errors.Join(a), fmt.Errorf("no: %w", errors.Join(a, b))), b),
 		"no":                                  errors.New("no"),
 		"not found; service.Error status 404": notFound,
 		"order 7: not found; error tree EzDqjC99-9w ehdXiZN2PUc; service.Error status 404": fmt.Errorf("order 7: %w", notFound),
@@ -122,6 +127,75 @@ func TestARetryGetsTheStatusOfItsError(t *testing.T) {
 		require.EqualError(t, err, "order 7: not found")
 		require.ErrorIs(t, err, notFound)
 		require.Equal(t, 404, statusOf(err))
+	}
+}
+
+// rowError prints the error that it wraps at each call, as most wrappers do.
+type rowError struct {
+	Row   int
+	Cause error
+}
+
+func (e *rowError) Error() string { return fmt.Sprint("row ", e.Row, ": ") + e.Cause.Error() }
+func (e *rowError) Unwrap() error { return e.Cause }
+
+var errFirstRow = errors.New("the file has no heading")
+
+// refusedRows returns what a command gets that adds an error for each row in a loop.
+func refusedRows(rows int, add func(all error, row int) error) error {
+	all := errFirstRow
+	for row := range rows {
+		all = add(all, row)
+	}
+	return all
+}
+
+func appendRow(all error, row int) error {
+	return errors.Join(all, fmt.Errorf("row %d: the quantity must be positive", row))
+}
+func prependRow(all error, row int) error {
+	return errors.Join(fmt.Errorf("row %d: the quantity must be positive", row), all)
+}
+func wrapInRow(all error, row int) error { return &rowError{row, all} }
+
+func allocatedBy(f func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+func TestErrorsJoinedInALoopCostAboutAsMuchAsPrinting(t *testing.T) {
+	slow.Test(t)
+	for _, add := range []func(error, int) error{appendRow, prependRow} {
+		first := refusedRows(1000, add)
+		var text string
+		var again any
+		var loss Loss
+
+		printing := allocatedBy(func() { text = first.Error() })
+		storing := allocatedBy(func() { again, loss = Stored(first) })
+
+		require.Less(t, storing, 4*printing)
+		require.Zero(t, loss)
+		require.EqualError(t, again.(error), text)
+		require.ErrorIs(t, again.(error), errFirstRow)
+	}
+}
+
+func TestErrorBeyondTheBudgetIsLostAndNeverCut(t *testing.T) {
+	slow.Test(t)
+	for _, first := range []error{refusedRows(2000, appendRow), refusedRows(2000, prependRow), refusedRows(1000, wrapInRow)} {
+		var loss Loss
+		printing := allocatedBy(func() { _ = first.Error() })
+		storing := allocatedBy(func() { _, loss = Stored(first) })
+		require.Less(t, storing, printing+3*maxTreeWork)
+		require.Contains(t, loss.Reason, "would be lost")
+
+		soon, afterRestart := repeated(t, first, func() {})
+		require.True(t, soon == any(first))
+		require.True(t, afterRestart == any(ErrNoResult))
 	}
 }
 

@@ -29,6 +29,12 @@ func lossOfValue(t *resultType, was fingerprint) Loss {
 	return Loss{Type: t.typ, Reason: reason}
 }
 
+// lossOfTree returns the loss of an error that exceeds maxTreeWork.
+func lossOfTree(err error) Loss {
+	return Loss{Type: reflect.TypeOf(err), Reason: "would be lost, because the errors in it are too large, or nested too deeply. " +
+		"Collect them in a slice, and call errors.Join once"}
+}
+
 // lossOfError returns the loss of an error of which only the id is stored.
 func lossOfError(err error) Loss {
 	const advice = ", because encoding/gob does not reproduce that type. Export its fields, and wrap other errors with fmt.Errorf"
