@@ -208,7 +208,7 @@ func (c *Configuration) Validate() error {
 	}
 	errs = append(errs, validWitnesses(c.Voters), validWitnesses(c.Outgoing))
 	for _, d := range c.Descriptions {
-		errs = append(errs, d.Validate())
+		errs = append(errs, d.validateStored())
 	}
 	v := &c.Verification
 	named := slices.Concat(v.Agreed, v.Diverged, v.Disputed, c.Moved, c.Unconfirmed)

@@ -38,6 +38,15 @@ func Check(addr string) error {
 	if err := CheckText(addr); err != nil {
 		return err
 	}
+	return CheckStored(addr)
+}
+
+// CheckStored is [Check] for an address that another process has accepted. It allows all characters but the control characters,
+// because that process may have a later version of Go, for which more characters are printable.
+func CheckStored(addr string) error {
+	if !utf8.ValidString(addr) || strings.ContainsFunc(addr, unicode.IsControl) {
+		return errors.New("it contains an unprintable character")
+	}
 	if variable.MatchString(addr) {
 		return errors.New("it contains a variable that was not expanded")
 	}

@@ -220,7 +220,7 @@ func checkFounders(list []Founder) error {
 		return nil
 	}
 	for _, f := range list {
-		if err := address.Check(f.Addr); err != nil {
+		if err := address.CheckStored(f.Addr); err != nil {
 			return err
 		}
 	}
