@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"maps"
 	"reflect"
@@ -38,7 +39,7 @@ func (c renameChecker) checkEvent(t reflect.Type, data []byte) error {
 // check compares a decoded JSON value with the Go type t. It returns an error if any object has both an unknown field
 // and a missing required field, which suggests that a field was renamed.
 func (c renameChecker) check(t reflect.Type, value any) error {
-	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+	if p := reflect.PointerTo(t); p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]()) {
 		return nil
 	}
 	object, _ := value.(map[string]any)
@@ -93,7 +94,8 @@ func (c renameChecker) checkStruct(t reflect.Type, object map[string]any) error 
 	return nil
 }
 
-// jsonFields returns the fields of a struct, with those of its embedded structs. An outer field hides an inner one.
+// jsonFields returns the fields of a struct, with those of its embedded structs. An outer field hides an inner one. A map with the
+// tag option embed has no name in JSON, and is left out.
 func jsonFields(t reflect.Type) (fields []jsonField) {
 	seen := map[reflect.Type]bool{t: true}
 	for queue := []jsonField{{typ: t}}; len(queue) > 0; queue = queue[1:] {
@@ -105,7 +107,8 @@ func jsonFields(t reflect.Type) (fields []jsonField) {
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()
 			}
-			embedsStruct := f.Anonymous && inner.Kind() == reflect.Struct
+			isTaggedEmbed := slices.Contains(options[1:], "embed")
+			embedsStruct := (f.Anonymous || (isTaggedEmbed && f.IsExported())) && inner.Kind() == reflect.Struct
 			name := cmp.Or(options[0], f.Name)
 			switch {
 			case tag == "-" || (!f.IsExported() && !embedsStruct):
@@ -116,6 +119,7 @@ func jsonFields(t reflect.Type) (fields []jsonField) {
 					seen[inner] = true
 					queue = append(queue, jsonField{typ: inner, optional: outer.optional || inner != f.Type})
 				}
+			case isTaggedEmbed && options[0] == "":
 			case !slices.ContainsFunc(fields, func(known jsonField) bool { return known.name == name }):
 				omitted := slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero")
 				fields = append(fields, jsonField{name, f.Type, outer.optional || omitted})

@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"net/http"
 	"strings"
 	"testing"
@@ -81,6 +82,24 @@ func TestFollowAcceptsAddedAndOmittedFields(t *testing.T) {
 		require.NoError(t, err, value)
 		require.Equal(t, 5, event.Value.Total.Euros)
 	}
+}
+
+type streamDecoding struct{ Euros int }
+
+func (*streamDecoding) UnmarshalJSONFrom(d *jsontext.Decoder) error { return d.SkipValue() }
+
+func TestFollowKnowsEmbeddingTagsAndStreamingDecoders(t *testing.T) {
+	type order struct {
+		Total amount         `json:",embed"`
+		Rest  map[string]int `json:",embed"`
+		Own   streamDecoding
+	}
+	event, err := followOne[order](t.Context(), `{"Euros":5,"Own":{"Cents":1},"Added":2}`)
+	require.NoError(t, err)
+	require.Equal(t, order{Total: amount{5}, Rest: map[string]int{"Added": 2}}, event.Value)
+
+	_, err = followOne[order](t.Context(), `{"Cents":500,"Own":{}}`)
+	require.ErrorContains(t, err, `lacks the field "Euros"`)
 }
 
 // FuzzEventValue: whatever Follow has accepted, it also accepts from a service with the same type.

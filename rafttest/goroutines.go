@@ -31,9 +31,9 @@ func goroutines() (all []goroutine) {
 		dump = dump[:runtime.Stack(dump, true)]
 	}
 	for stack := range strings.SplitSeq(string(dump), "\n\n") {
-		// The first line looks like "goroutine 7 [sleep (durable), synctest bubble 1]:".
-		header, _, _ := strings.Cut(stack, "]:\n")
-		header, _, _ = strings.Cut(header, " labels:")
+		// The first line looks like "goroutine 7 [sleep (durable), synctest bubble 1]:". Labels of package pprof
+		// follow the bracket.
+		header, _, _ := strings.Cut(stack, "]")
 		_, header, _ = strings.Cut(header, "[")
 		state, _, _ := strings.Cut(header, ",")
 		_, bubble, _ := strings.Cut(header, "synctest bubble ")

@@ -61,7 +61,7 @@ func checkSchema(t testing.TB, m typedMachine, file string) error {
 	always := map[string]bool{}
 	for path, value := range now {
 		now[path], always[path] = strings.CutSuffix(value, "!")
-		if logName.ReplaceAllString(was[path], "$1") == logName.ReplaceAllString(now[path], "$1") {
+		if comparedType(was[path]) == comparedType(now[path]) {
 			now[path] = was[path]
 		}
 	}
@@ -101,6 +101,14 @@ func checkSchema(t testing.TB, m typedMachine, file string) error {
 // logName matches a type such as typed.Log[Event], so that the type argument can be ignored when schemas are compared.
 // Renaming Event is safe, because its name is not stored. Its fields are compared separately.
 var logName = regexp.MustCompile(`(typed\.Log)\[.*\]`)
+
+// rawMessage matches the name that Go before 1.27 has for jsontext.Value.
+var rawMessage = regexp.MustCompile(`\bjson\.RawMessage\b`)
+
+// comparedType returns a type of a schema without the differences that don't change how it is stored.
+func comparedType(text string) string {
+	return rawMessage.ReplaceAllString(logName.ReplaceAllString(text, "$1"), "jsontext.Value")
+}
 
 func bullets(items []string) (text string) {
 	for _, item := range items {

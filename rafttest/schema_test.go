@@ -218,6 +218,19 @@ func TestSchemaReadsTheFileAsGitLeavesIt(t *testing.T) {
 	}
 }
 
+func TestSchemaKnowsRawMessageByBothNames(t *testing.T) {
+	type documents struct{ ByName map[string]json.RawMessage }
+	app := typed.New[documents](typed.Codec(json.Marshal, json.Unmarshal), typed.NoRollback())
+	file := filepath.Join(t.TempDir(), "schema.txt")
+	schemaSays(t, app, file)
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "jsontext.Value")
+	require.NoError(t, os.WriteFile(file, []byte(strings.ReplaceAll(string(text), "jsontext.Value", "json.RawMessage")), 0o666))
+
+	require.Empty(t, schemaSays(t, app, file))
+}
+
 func FuzzSchemaFile(f *testing.F) {
 	app := release[branch, item, item]()
 	f.Add("state: struct\nstate.A: int8\ncommand \"a.b\" result.(key).C: x\nerror \"x\": declared\n")
