@@ -21,7 +21,7 @@ func (j *Journal) Append(_ raft.Entry, line []byte) (int, error) {
 }
 
 func (j *Journal) Snapshot() (fsm.Saver, error) { return savedLines(j.Lines), nil }
-func (j *Journal) Digest() (fsm.Saver, error)   { return j.Snapshot() }
+func (j *Journal) Digest() (fsm.Saver, error)   { return digestedLines(j.Lines), nil }
 
 func (j *Journal) Restore(r fsm.SnapshotReader) error {
 	for d := json.NewDecoder(r); ; {
@@ -48,6 +48,20 @@ func (s savedLines) Save(_ context.Context, w fsm.SnapshotWriter) error {
 		}
 	}
 	return buffered.Flush()
+}
+
+// digestedLines are written in a form that depends on no encoder, so that all members get the same bytes.
+type digestedLines [][]byte
+
+func (d digestedLines) Release() {}
+
+func (d digestedLines) Save(_ context.Context, w fsm.SnapshotWriter) error {
+	for _, line := range d {
+		if _, err := fmt.Fprintf(w, "%x\n", line); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // A large state has its own Snapshot and Restore, so that commands don't wait while it is encoded.

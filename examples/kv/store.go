@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"hash/crc32"
 	"maps"
 	"slices"
@@ -123,20 +124,38 @@ func (s *store) expired(now time.Time) (deletions []command) {
 }
 
 // Snapshot takes microseconds, however large the state is, because it copies no items.
-func (s *store) Snapshot() (fsm.Saver, error) {
+func (s *store) Snapshot() (fsm.Saver, error) { return saver(s.pin()), nil }
+
+// pin returns the items of all parts, in maps that later commands don't change.
+func (s *store) pin() (pinned []map[string]item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var pinned saver
 	for i := range s.parts {
 		s.parts[i].owned = false
 		pinned = append(pinned, s.parts[i].items)
 	}
-	return pinned, nil
+	return pinned
 }
 
-// Digest lets members compare their states. A snapshot can serve as the digest, because JSON sorts the keys, so equal
-// states give equal bytes.
-func (s *store) Digest() (fsm.Saver, error) { return s.Snapshot() }
+// Digest lets members compare their states.
+func (s *store) Digest() (fsm.Saver, error) { return digest(s.pin()), nil }
+
+type digest []map[string]item
+
+// Save writes bytes that depend on the state alone. Those of an encoder, such as JSON's, may change with the version of Go.
+func (d digest) Save(_ context.Context, w fsm.SnapshotWriter) error {
+	for _, items := range d {
+		for _, key := range slices.Sorted(maps.Keys(items)) {
+			i := items[key]
+			if _, err := fmt.Fprintf(w, "%x %x %d %d\n", key, i.Value, i.Version, i.Expires.UnixMicro()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (digest) Release() {}
 
 type saver []map[string]item
 
