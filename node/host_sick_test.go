@@ -214,6 +214,8 @@ func (d digesting) Release() { d.pins.add(-1) }
 
 func TestDigestsOfAHostShareABudget(t *testing.T) {
 	slow.Test(t)
+	// A comparison captures a state twice, to see that its digest is stable.
+	const runs = 2
 	start := func(f *hosts.Fleet, interval time.Duration) (groups []raft.GroupID, pins *gauge) {
 		pins = &gauge{}
 		f.BeforeReplica = func(id raft.PeerID, o *node.Options, s *hosts.State) error {
@@ -254,7 +256,7 @@ func TestDigestsOfAHostShareABudget(t *testing.T) {
 			f.Boot("c")
 			time.Sleep(time.Minute)
 			requireAgreed(t, f, groups)
-			require.Equal(t, 4, pins.add(0))
+			require.Equal(t, 4*runs, pins.add(0))
 		})
 	})
 	t.Run("by the schedule", func(t *testing.T) {
@@ -262,7 +264,7 @@ func TestDigestsOfAHostShareABudget(t *testing.T) {
 			groups, pins := start(f, 20*time.Second)
 			time.Sleep(time.Minute)
 			requireAgreed(t, f, groups)
-			require.LessOrEqual(t, pins.add(0), 3*4)
+			require.LessOrEqual(t, pins.add(0), 3*4*runs)
 		})
 	})
 }

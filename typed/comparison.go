@@ -8,6 +8,11 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/store"
 )
 
+// HasStableDigest implements bridge.Machine.
+func (m describer) HasStableDigest() bool {
+	return !m.app.state.SavesItself() && !m.app.state.HasUserEncoding()
+}
+
 // comparedMember implements [compare.Member].
 type comparedMember struct {
 	*attached

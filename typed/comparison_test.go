@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -68,6 +69,13 @@ func TestQueryThatMutatesTheStateIsDetected(t *testing.T) {
 		require.Equal(t, []raft.PeerID{wrong}, lastComparison(g).Diverged)
 		require.NotEmpty(t, g.Node(wrong).Health().Problems)
 	})
+}
+
+func TestOnlyTheLibrarysOwnEncodingCountsAsStable(t *testing.T) {
+	isStable := func(m fsm.StateMachine) bool { return bridge.MachineOf(m).HasStableDigest() }
+	require.True(t, isStable(typed.New[int]().NewMachine()))
+	require.False(t, isStable(typed.New[int](typed.Codec(json.Marshal, json.Unmarshal)).NewMachine()))
+	require.False(t, isStable(typed.New[Journal](typed.NoRollback()).NewMachine()))
 }
 
 func TestStatesAreComparedRarelyAndOnlyAfterChanges(t *testing.T) {
@@ -173,5 +181,8 @@ func TestAnUnstableEncodingRaisesNoFalseAlarm(t *testing.T) {
 		time.Sleep(comparedWithin)
 		require.Zero(t, lastComparison(g))
 		require.Contains(t, log.take(), "different bytes for equal values")
+
+		_, err := g.Node(g.Leader()).Verify(t.Context())
+		require.ErrorContains(t, err, "Digest gives different bytes for one state")
 	})
 }

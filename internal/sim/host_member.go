@@ -159,7 +159,7 @@ func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 	if pin != nil {
 		state, err := pin()
 		if err == nil {
-			d.Sum, err = apply.Sum(context.Background(), state)
+			d.Sum, _, err = apply.Sum(context.Background(), state)
 		}
 		m.c.check(err == nil, "I30 replicas agree", "m%d has no digest: %v", m.Index, err)
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // PinDigest captures a point-in-time view of the state, for hashing. The applier passes a PinDigest to its Compare
-// callback, which must not use it after returning.
+// callback, which may call it several times, but not after returning.
 type PinDigest func() (fsm.Saver, error)
 
 // offerDigest calls a.Compare if a new configuration entry asks the members to compare state hashes. The argument says
@@ -34,34 +34,36 @@ func (a *Applier) offerDigest(exact bool) {
 	a.Compare(at, pin)
 }
 
-// Sum hashes a point-in-time view of the state, and releases the view. Members of all releases must get the same
-// result, which docs/internals/FORMAT.md defines.
-func Sum(ctx context.Context, state fsm.Saver) (message.Sum, error) {
+// Sum hashes a point-in-time view of the state, and releases the view. It also returns how many bytes it has hashed. Members
+// of all releases must get the same sum, which docs/internals/FORMAT.md defines.
+func Sum(ctx context.Context, state fsm.Saver) (sum message.Sum, size int64, err error) {
 	if state == nil {
-		return message.Sum{}, errors.New("the state machine returned neither a Saver nor an error")
+		return message.Sum{}, 0, errors.New("the state machine returned neither a Saver nor an error")
 	}
 	defer state.Release()
-	w := &digestWriter{hasher{ctx, sha256.New()}, map[string][]byte{}}
+	w := &digestWriter{hasher{ctx: ctx, hash: sha256.New()}, map[string][]byte{}}
 	if err := errors.Join(state.Save(ctx, w), ctx.Err()); err != nil {
-		return message.Sum{}, err
+		return message.Sum{}, 0, err
 	}
 	all := w.hash.Sum(nil)
 	for _, name := range slices.Sorted(maps.Keys(w.files)) {
 		all = fmt.Appendf(all, "%s\x00%s", name, w.files[name])
 	}
-	return sha256.Sum256(all), nil
+	return sha256.Sum256(all), w.size, nil
 }
 
 // hasher is a writer that hashes until its context ends.
 type hasher struct {
 	ctx  context.Context
 	hash hash.Hash
+	size int64
 }
 
-func (h hasher) Write(p []byte) (int, error) {
+func (h *hasher) Write(p []byte) (int, error) {
 	if err := h.ctx.Err(); err != nil {
 		return 0, err
 	}
+	h.size += int64(len(p))
 	return h.hash.Write(p)
 }
 
@@ -76,8 +78,9 @@ func (w *digestWriter) AddFile(name, path string) error {
 	if err != nil {
 		return err
 	}
-	h := hasher{w.ctx, sha256.New()}
+	h := &hasher{ctx: w.ctx, hash: sha256.New()}
 	_, err = io.Copy(h, f)
 	w.files[name] = h.hash.Sum(nil)
+	w.size += h.size
 	return errors.Join(err, f.Close())
 }

@@ -25,12 +25,13 @@ func (s streamAndFiles) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 // Members of different releases compare their sums, so this value never changes.
 func TestSumIsAsDocumented(t *testing.T) {
 	state := streamAndFiles{fsm.Bytes("stream"), filepath.Join(t.TempDir(), "file")}
-	_, err := Sum(t.Context(), state)
+	_, _, err := Sum(t.Context(), state)
 	require.ErrorIs(t, err, os.ErrNotExist)
 
 	require.NoError(t, os.WriteFile(state.path, []byte("file"), 0o600))
-	sum, err := Sum(t.Context(), state)
+	sum, size, err := Sum(t.Context(), state)
 	require.NoError(t, err)
+	require.EqualValues(t, len("stream")+2*len("file"), size)
 	require.Equal(t, "46293a5c9e80c8e002d57d00176f7343749c7a7d9d4a62b99491f9f0d46bd6bf",
 		hex.EncodeToString(sum[:]))
 }
