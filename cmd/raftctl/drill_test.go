@@ -84,7 +84,7 @@ func sections(t *testing.T) map[string][]string {
 	found := map[string][]string{}
 	for _, page := range []string{
 		"operate/DEPLOY", "SECURITY", "operate/ROUTINE_TASKS", "BACKUPS", "service/POINT_IN_TIME_RECOVERY",
-		"RUNBOOK", "operate/AUTOPILOT", "service/TYPED", "operate/WITNESSES", "library/EMBEDDING", "cluster/HOSTS",
+		"RUNBOOK", "operate/AUTOPILOT", "service/TIMERS_AND_FEEDS", "operate/WITNESSES", "library/EMBEDDING", "cluster/HOSTS",
 	} {
 		text, err := os.ReadFile("../../docs/" + page + ".md")
 		require.NoError(t, err)
