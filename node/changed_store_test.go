@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -455,23 +456,33 @@ func TestDamagedRecordIsWrittenAgain(t *testing.T) {
 // Members that have both stores of their own lock nothing in Dir, so several groups may name the same one.
 func TestGroupsShareADirectory(t *testing.T) {
 	slow.Test(t)
-	synctest.Test(t, func(t *testing.T) {
-		d := newDeployment(t)
-		for _, group := range []raft.GroupID{"a", "b"} {
-			log, err := logmanager.OpenDir(filepath.Join(d.root, string(group)), logmanager.SegmentOptions{Peer: "n1"})
-			require.NoError(t, err)
-			snapshots, err := snapshot.OpenMemory(snapshot.Options{Group: group, Peer: "n1"})
-			require.NoError(t, err)
-			link := d.net.Transport("n1:1")
-			n, err := node.Start(node.Options{ID: "n1", Group: group, Dir: d.dir("n1"), Peers: []raft.Peer{peerNamed("n1")},
-				Store: log, Snapshots: snapshots, StateMachine: &journal{}, Transport: link})
-			require.NoError(t, err)
-			_, err = n.Apply(within(t, time.Minute), []byte("a"))
-			require.NoError(t, n.Stop(within(t, time.Minute)))
-			d.closeAll([]io.Closer{log, snapshots, link})
-			require.NoError(t, err)
+	write := func(d *deployment, group raft.GroupID, logDir string, isWrapped bool) error {
+		log, err := logmanager.OpenDir(filepath.Join(d.root, logDir), logmanager.SegmentOptions{Peer: "n1"})
+		require.NoError(d.t, err)
+		snapshots, err := snapshot.OpenMemory(snapshot.Options{Group: group, Peer: "n1"})
+		require.NoError(d.t, err)
+		link := d.net.Transport("n1:1")
+		defer d.closeAll([]io.Closer{log, snapshots, link})
+		o := node.Options{ID: "n1", Group: group, Dir: d.dir("n1"), Peers: []raft.Peer{peerNamed("n1")},
+			Store: log, Snapshots: snapshots, StateMachine: &journal{}, Transport: link, Logger: slog.New(slog.DiscardHandler)}
+		if isWrapped {
+			o.Store = wrappedStore{log}
 		}
-	})
+		n, err := node.Start(o)
+		require.NoError(d.t, err)
+		_, err = n.Apply(within(d.t, time.Minute), []byte("a"))
+		require.NoError(d.t, n.Stop(within(d.t, time.Minute)))
+		return err
+	}
+	for _, isWrapped := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDeployment(t)
+			require.NoError(t, write(d, "a", "a", isWrapped))
+			require.NoError(t, write(d, "b", "b", isWrapped))
+			// Another name for the group in the same store is still a mistake.
+			require.ErrorContains(t, write(d, "c", "b", isWrapped), `its earlier log of the group "b"`)
+		})
+	}
 }
 
 func TestChangedStoreBesideASnapshotNamesTheEarlierLog(t *testing.T) {

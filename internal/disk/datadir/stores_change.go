@@ -58,13 +58,19 @@ func (d Dir) TrackStores(given Stores) *StoreTracker {
 	}
 	// Members that have both stores of their own may share a directory, and then overwrite each other's records.
 	isOfOtherGroup := given.Log != nil && given.Snapshots != nil && stored.Log.Group != t.now.Log.Group &&
-		!stored.Log.Is(t.now.Log.Place)
+		!t.isInStore(stored.Log, given.Log)
 	if err == nil && stored.Peer == d.Member.ID && !isOfOtherGroup {
 		t.before, t.saved, t.isBeforeRecorded = stored, stored, true
 		t.isOutdated = given.Snapshots == nil && vfs.HasLockVersion1(filepath.Join(d.Path, snapshotDir, lockFile))
 	}
 	t.isUnrecorded = errors.Is(err, fs.ErrNotExist) && given.Snapshots == nil && !d.HasLog()
 	return t
+}
+
+// isInStore reports whether a recorded log is in the member's own store. Places without a path are equal for all stores of one
+// type, so such a store must also have the log's entries.
+func (t *StoreTracker) isInStore(l groupLog, own logmanager.Store) bool {
+	return l.Is(t.now.Log.Place) && (l.Path != "" || hasEntries(own, l.Group))
 }
 
 // BeforeOpening must be called before a starting member opens its snapshots.
