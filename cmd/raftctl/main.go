@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
@@ -74,6 +75,7 @@ func run(ctx context.Context, args []string, out, messages io.Writer) int {
 		Use: "raftctl", Short: "Operate the members of a Raft group", Long: help,
 		SilenceUsage: true, SilenceErrors: true, Version: version(), PersistentPreRunE: refuseEmpty,
 	}
+	root.SetUsageFunc(withPlainSwitches(root.UsageFunc()))
 	root.SetArgs(args)
 	root.SetOut(out)
 	root.SetErr(messages)
@@ -110,3 +112,16 @@ const (
 	online  = "online"
 	offline = "offline"
 )
+
+// withPlainSwitches makes the help show a switch as --json. Package pflag appends "[=true|false]" if the flag's value has the
+// method IsBoolFlag, so this function hides that method.
+func withPlainSwitches(usage func(*cobra.Command) error) func(*cobra.Command) error {
+	return func(c *cobra.Command) error {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() == "bool" {
+				f.Value = struct{ pflag.Value }{f.Value}
+			}
+		})
+		return usage(c)
+	}
+}

@@ -72,3 +72,12 @@ func TestProgressOfNewVoters(t *testing.T) {
 	adding := &tool{Client: *clientWith(t, "--addr", addr)}
 	require.Equal(t, "catching up: n4 (entry 17 of 90)", adding.changeProgress(t.Context()))
 }
+
+func TestHelpShowsSwitchesWithoutValues(t *testing.T) {
+	for _, args := range [][]string{{"--help"}, {"dir", "recover", "--help"}, {"help", "restore"}} {
+		help := ctl(t, 0, args...)
+		require.Contains(t, help, "--json ")
+		require.NotContains(t, help, "[=")
+		require.NotContains(t, help, "(default false)")
+	}
+}
