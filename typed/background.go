@@ -48,6 +48,10 @@ type backgroundCall struct {
 func (a *actor) startBackground() {
 	a.background.mu.Lock()
 	defer a.background.mu.Unlock()
+	// A state machine that has applied no command may be started again. The earlier member's goroutines have ended.
+	if a.background.started {
+		a.background.cancel, a.background.calls = nil, nil
+	}
 	a.background.started = true
 	a.runBackground()
 }

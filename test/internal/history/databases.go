@@ -103,7 +103,7 @@ func (r *databaseRun) setUp(seed uint64, d dice) {
 	r.policy = node.SnapshotPolicy{Entries: pick(d, []int{10, 40, 1000}), TrailingEntries: 2}
 	for i := range pick(d, []uint64{3, 3, 3, 5}) {
 		id := fmt.Sprint("n", i+1)
-		r.members = append(r.members, &tableMember{Peer: raft.Peer{ID: raft.PeerID(id), Addr: id + ":1"},
+		r.members = append(r.members, &tableMember{table: new(rowTable), Peer: raft.Peer{ID: raft.PeerID(id), Addr: id + ":1"},
 			durable: []bool{d.oneIn(2), true, false}[seed%3], files: vfs.NewMem(newDice(seed, 200+i).Rand)})
 	}
 	for _, from := range r.members {

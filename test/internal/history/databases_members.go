@@ -88,6 +88,11 @@ func (t *rowTable) Restore(r fsm.SnapshotReader) error {
 	return nil
 }
 
+// withoutContent returns a new table with the same fault and the same findings. No member may use t any longer.
+func (t *rowTable) withoutContent() *rowTable {
+	return &rowTable{told: t.told, wentBack: t.wentBack, fault: t.fault, refusedRestores: t.refusedRestores, struck: t.struck}
+}
+
 func (t *rowTable) locked(f func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -119,7 +124,7 @@ func (t durableTable) Applied() (last raft.Index, _ error) {
 type tableMember struct {
 	raft.Peer
 	durable bool
-	table   rowTable
+	table   *rowTable
 	files   *vfs.Mem
 
 	// node is nil while the member is down. The remaining fields are replaced at each start.
@@ -141,9 +146,10 @@ func (r *databaseRun) start(m *tableMember) {
 		return
 	}
 	o := node.Options{ID: m.ID, Dir: filepath.Join(r.dir, string(m.ID)), Transport: m.link, Store: m.log, Snapshots: m.snapshots,
-		StateMachine: durableTable{&m.table}, HeartbeatInterval: time.Second / 3, Snapshot: r.policy, Logger: r.logger}
+		StateMachine: durableTable{m.table}, HeartbeatInterval: time.Second / 3, Snapshot: r.policy, Logger: r.logger}
 	if !m.durable {
-		o.StateMachine, m.table.rowContent = &m.table, rowContent{}
+		m.table = m.table.withoutContent()
+		o.StateMachine = m.table
 	}
 	for _, other := range r.members {
 		o.Peers = append(o.Peers, other.Peer)
