@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
@@ -73,7 +74,7 @@ func (q *groupQuery) passes(g raft.GroupID, n *node.Node) bool {
 		if n == nil {
 			return false
 		}
-		s := n.Status()
+		s := handle.Open(n).Status()
 		_, isMember := s.Configuration.Peer(raft.PeerID(q.member))
 		if (q.leader != "" && string(s.Leader.ID) != q.leader) || (q.member != "" && !isMember) {
 			return false
@@ -120,7 +121,7 @@ func describe(l *adminjson.GroupList, g raft.GroupID, n *node.Node, brief bool) 
 	if n == nil {
 		return shortened(clusterhealth.Row(g, nil, clusterhealth.Unstarted(l.ID)), brief)
 	}
-	s := n.Status()
+	s := handle.Open(n).Status()
 	if !brief {
 		for _, p := range s.Configuration.Members() {
 			l.Addrs[p.ID] = p.Addr

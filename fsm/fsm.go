@@ -24,7 +24,7 @@ import (
 // state and the entry: not on clocks, random numbers, or the iteration order of maps. To expire or
 // date something, use the entry's Time instead of a clock.
 //
-// Give node.Start an empty state machine, also after a restart, unless it is [Durable]. The member
+// Give node.Start a new, empty state machine, also after a restart, unless it is [Durable]. The member
 // rebuilds the state: it calls Restore with its newest snapshot, if there is one, and then Apply
 // for every committed command after that. So remove what an earlier run has left on disk, and let
 // Apply have no effects outside the state: they would happen on every member, and again after a
@@ -176,8 +176,8 @@ type Digester interface {
 
 // Batch is a series of commands for a [BatchApplier].
 type Batch struct {
-	// Entries are the commands, in log order. Their data may be kept, but not changed; the slice must
-	// not be kept.
+	// Entries are the commands, in log order. Their data may be kept, but not changed. The slice may be
+	// changed, but not kept.
 	Entries []raft.Entry
 	results []any
 }

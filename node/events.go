@@ -112,6 +112,7 @@ func (n *Node) Events(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		for e := range n.replica.Events(ctx) {
 			s := n.statusOf(&e.Status)
+			s.unshare()
 			if n.opts.Witness && s.Role == Leader {
 				s.Role = Follower
 			}

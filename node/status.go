@@ -31,7 +31,7 @@ func (r Role) String() string {
 }
 
 // Status is what a member knows about itself and its group at one moment. Each call of
-// [Node.Status] returns a copy, but copies share their slices and pointers: don't modify those.
+// [Node.Status] returns a deep copy, which the caller may change.
 type Status struct {
 	ID      raft.PeerID
 	Cluster string
@@ -256,7 +256,25 @@ func (p PeerStatus) String() string {
 // members and commit index stay current.
 func (n *Node) Status() Status {
 	s := n.replica.Status()
-	return n.statusOf(&s)
+	status := n.statusOf(&s)
+	status.unshare()
+	return status
+}
+
+// unshare replaces all that s shares with the member, and with other callers, by copies.
+func (s *Status) unshare() {
+	s.Configuration = s.Configuration.Clone()
+	s.Snapshot.Configuration = s.Snapshot.Configuration.Clone()
+	s.Installing.Configuration = s.Installing.Configuration.Clone()
+	s.NoVote, s.AwaitedVoters = slices.Clone(s.NoVote), slices.Clone(s.AwaitedVoters)
+	s.MismatchedPeers, s.Peers = slices.Clone(s.MismatchedPeers), slices.Clone(s.Peers)
+	for i := range s.Peers {
+		c := &s.Peers[i].Installing.Configuration
+		*c = c.Clone()
+	}
+	if c := s.PendingChange; c != nil {
+		s.PendingChange = &PendingChange{Target: c.Target.Clone(), CatchingUp: slices.Clone(c.CatchingUp)}
+	}
 }
 
 // translation caches Status.Peers and Status.PendingChange until the replica publishes a new status.
@@ -266,7 +284,7 @@ type translation struct {
 	change *PendingChange
 }
 
-// statusOf converts the replica's status into the public Status.
+// statusOf converts the replica's status into the public Status. The result shares memory with the member; see Status.unshare.
 func (n *Node) statusOf(from *replica.Status) Status {
 	v := from.View
 	s := Status{

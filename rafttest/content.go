@@ -120,7 +120,11 @@ func (c *content) reader(meta raft.SnapshotMeta) *reader {
 	return &reader{bytes.NewReader(c.stream), c, meta}
 }
 
-func (r *reader) Meta() raft.SnapshotMeta { return r.meta }
+func (r *reader) Meta() raft.SnapshotMeta {
+	meta := r.meta
+	meta.Configuration = meta.Configuration.Clone()
+	return meta
+}
 
 func (r *reader) Files() []string { return slices.Sorted(maps.Keys(r.content.files)) }
 

@@ -161,7 +161,7 @@ func (o *observer) Restore(r fsm.SnapshotReader) error {
 }
 
 func (o *observer) OnConfiguration(c raft.Configuration) {
-	o.journal.configured(c)
+	o.journal.configured(c.Clone())
 	if w, ok := o.machine.(fsm.ConfigurationWatcher); ok {
 		defer o.enter("OnConfiguration")()
 		w.OnConfiguration(c)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/net/leaderheader"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -23,7 +24,7 @@ func (s *Server) withLeaderHint(n *node.Node, routes http.Handler) http.Handler 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			defer writes.Add(-1)
-			if writes.Add(1) <= maxPreferredWrites && !s.draining.Load() && n.Status().Role == node.Leader {
+			if writes.Add(1) <= maxPreferredWrites && !s.draining.Load() && handle.Open(n).Status().Role == node.Leader {
 				w.Header().Set(preferredHeader, "true")
 			}
 		}

@@ -57,6 +57,7 @@ func (f *Files) Install(meta raft.SnapshotMeta) (Installation, error) {
 	if err := f.begin(&f.installing, "installed"); err != nil {
 		return nil, err
 	}
+	meta.Configuration = meta.Configuration.Clone()
 	in := &installation{store: f, meta: meta, inFlight: map[chunkID]bool{}}
 	if snap := f.acquireSuperseding(&manifest{last: meta.Last}); snap != nil {
 		in.published, in.meta = true, snap.manifest.meta()

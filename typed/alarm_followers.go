@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/worker"
@@ -53,13 +54,13 @@ func (w *followerWindow) await(ctx context.Context, n *node.Node, electionTimeou
 		w.stalled = map[raft.PeerID]raft.Index{}
 	}
 	maps.Copy(w.stalled, behind)
-	w.begun, w.commit = time.Now(), n.Status().Commit
+	w.begun, w.commit = time.Now(), handle.Open(n).Status().Commit
 }
 
 // behind returns the applied index of each follower for which the job has to wait.
 func (w *followerWindow) behind(n *node.Node, electionTimeout time.Duration) map[raft.PeerID]raft.Index {
 	behind := map[raft.PeerID]raft.Index{}
-	for _, p := range n.Status().Peers {
+	for _, p := range handle.Open(n).Status().Peers {
 		reports := p.Applied != 0 && p.LastHeard < electionTimeout
 		if reports && p.Applied < w.commit && p.Applied != w.stalled[p.ID] {
 			behind[p.ID] = p.Applied

@@ -192,7 +192,7 @@ func (w *writer) commit(b *shard.Batch[shardMember]) error {
 		})
 	}
 	begun := w.engine.now()
-	if err := w.write(b.Writes); err != nil {
+	if err := w.write(w.forStore(b.Writes)); err != nil {
 		return err
 	}
 	took := w.engine.now() - begun
@@ -217,6 +217,19 @@ func (w *writer) commit(b *shard.Batch[shardMember]) error {
 		}
 	}
 	return nil
+}
+
+// forStore returns the argument for the store's Write. The entries of a write are those of its member's cache, so a store that the
+// program may have written gets copies, which it may change. The entries' data stays shared.
+func (w *writer) forStore(writes []logmanager.Write) []logmanager.Write {
+	if _, isBuiltIn := w.engine.o.Store.(*logmanager.Segments); isBuiltIn || w.shared != nil {
+		return writes
+	}
+	writes = slices.Clone(writes)
+	for i := range writes {
+		writes[i].Entries = slices.Clone(writes[i].Entries)
+	}
+	return writes
 }
 
 // write passes the writes to the store. It retries while the store lacks disk space or file descriptors.

@@ -254,13 +254,18 @@ func (i *install) advance(ctx context.Context) (over bool) {
 // openInstallation calls the store's Install. If the store is still busy with a committed installation, openInstallation closes
 // that one and tries again. No other store gets Close after Commit, because a store may release its lock in both methods.
 func (s *Snapshotter) openInstallation(meta raft.SnapshotMeta) (snapshot.Installation, error) {
-	in, err := s.o.Store.Install(meta)
+	install := func() (snapshot.Installation, error) {
+		given := meta
+		given.Configuration = meta.Configuration.Clone()
+		return s.o.Store.Install(given)
+	}
+	in, err := install()
 	if committed := s.installer.committed; committed != nil && errors.Is(err, raft.ErrBusy) {
 		s.installer.committed = nil
 		if err := committed.Close(); err != nil {
 			return nil, err
 		}
-		return s.o.Store.Install(meta)
+		return install()
 	}
 	if err == nil {
 		s.installer.committed = nil

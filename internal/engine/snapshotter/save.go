@@ -293,7 +293,10 @@ func (s *Snapshotter) Snapshot(
 			return raft.SnapshotMeta{}, err
 		}
 		if a.meta.Last.Index >= want && !(withState && a.meta.Mark) {
-			return a.meta, nil
+			// The member and the other callers of this attempt have the same configuration.
+			meta := a.meta
+			meta.Configuration = meta.Configuration.Clone()
+			return meta, nil
 		}
 	}
 }

@@ -226,7 +226,11 @@ type restored struct {
 }
 
 // Meta implements SnapshotReader.
-func (r restored) Meta() raft.SnapshotMeta { return r.meta }
+func (r restored) Meta() raft.SnapshotMeta {
+	meta := r.meta
+	meta.Configuration = meta.Configuration.Clone()
+	return meta
+}
 
 // placed returns the metadata with which a backup looks like a snapshot of this group that ends at the given entry.
 func (a *Applier) placed(backup Snapshot, at raft.LogID) raft.SnapshotMeta {
