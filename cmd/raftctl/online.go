@@ -55,7 +55,7 @@ func (t *tool) addCommand() *cobra.Command {
 	var removed []string
 	c := &cobra.Command{Use: "add ID=HOST:PORT...", Short: "Add members, or replace some",
 		Long: `Start the new members first, with empty directories and BootstrapNever. Give them the same Peers
-as the others, or none. The command returns when they have caught up and are members. With --remove,
+as the others. The command returns when they have caught up and are members. With --remove,
 others leave in the same step.
 
 An autopilot keeps an odd number of voters, at most its --voters, so it soon demotes one of four.
