@@ -17,9 +17,9 @@ func (r *Replicator) probePastGap(log Log) {
 	}
 }
 
-// onGapRejected handles a follower that has not appended the gap. A follower without the marker gets the marker first.
-// Any other follower is still taking its snapshot, or can't store a gap. The probe is then repeated, until a snapshot
-// from after the gap can be sent instead.
+// onGapRejected handles a follower that has not appended the gap. If the follower may lack the marker, its next index
+// returns to that entry. Otherwise the follower is still taking its snapshot, or can't store a gap. The probe is then
+// repeated, until a snapshot from after the gap can be sent instead.
 func (r *Replicator) onGapRejected(m Member) {
 	if marker := m.Log().Compacted(); r.match < marker {
 		r.retreat(marker)

@@ -7,8 +7,15 @@ import "github.com/jraft-go/jraft/raft"
 
 func (l asLeader) Stateless() bool                       { return l.c.stateless() }
 func (l asLeader) FirstToOffer() raft.Index              { return l.c.firstToOffer() }
-func (l asLeader) MayInstall(id raft.PeerID) bool        { return l.c.mayBeSentState(l.c.peer(id)) }
 func (l asLeader) WithholdsSnapshot(id raft.PeerID) bool { return l.c.skipWithholds(id) }
+
+// MayInstall reports whether a peer may be told to install a snapshot. A peer that is configured as a witness must first
+// have said that it runs as one, because otherwise it would download the whole state in vain.
+func (l asLeader) MayInstall(id raft.PeerID) bool {
+	c := l.c
+	meant, _ := c.intended(id)
+	return (!isWitness(meant) || c.peer(id).witness.Limit > 0) && !c.isOutgoingWitness(id)
+}
 
 // SendsSnapshotFirst applies the rule of empty_members.go.
 func (l asLeader) SendsSnapshotFirst(id raft.PeerID) bool {
