@@ -8,7 +8,7 @@ import (
 // Basic Raft calls these hooks, as it calls those in the core's hooks.go. They return no decision.
 
 // HeardLeader ends the questions about an unknown peer, because the member leads, or follows a leader.
-func (r *Roster) HeardLeader() { r.peerCheck = peerCheck{} }
+func (r *Roster) HeardLeader() { r.resetPeerCheck() }
 
 // BeforeMessage runs before Raft handles a message of the current term, other than a request for a vote.
 func (v *View) BeforeMessage(m *raft.Message) {

@@ -1,8 +1,6 @@
 package roster
 
 import (
-	"time"
-
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -17,17 +15,6 @@ import (
 // A member that has no other peer can't check that, and joins the first group that calls, unless Options.Origin is set.
 // Docs: docs/internals/decisions/0040-a-copy-keeps-to-itself.md.
 
-// originCheck is an empty member's attempt to learn the origin of the group that runs at the addresses in Options.Peers.
-type originCheck struct {
-	// found is the origin of that group, or 0.
-	found uint32
-	// askedAt is when this member last asked its peers, or 0.
-	askedAt time.Duration
-	// waited is how long this member has kept asking. An answer may be lost or late, so a caller is reported as a member of
-	// another group only after times.peerCheck.
-	waited time.Duration
-}
-
 // mayBeOtherDeployment reports whether m must be dropped, because this member is empty, and Options.Peers is not known to lead
 // to the sender's group. It then asks those peers for their configurations.
 func (v *View) mayBeOtherDeployment(m *raft.Message) bool {
@@ -39,21 +26,18 @@ func (v *View) mayBeOtherDeployment(m *raft.Message) bool {
 	// This member sends its questions only to the addresses in Options.Peers.
 	_, isAnswer := m.Body.(*message.Members)
 	if isListed && (isAnswer || senderAddr(m.Body) == given.Addr) {
-		check.found = origin
+		v.peersOrigin = origin
 	}
-	if origin == check.found {
+	if origin == v.peersOrigin {
 		return isAnswer
 	}
-	if check.askedAt != 0 && v.now-check.askedAt < v.times.search {
+	if !check.mayRepeat(v.now, v.times.search) {
 		return true
 	}
-	if check.askedAt != 0 {
-		check.waited += v.timeAskingSince(check.askedAt)
-	}
-	if check.waited >= v.times.peerCheck {
+	check.noteQuestion(v.now, &v.times)
+	if check.hasTimedOut(&v.times) {
 		v.noteMismatch(m.From)
 	}
-	check.askedAt = max(v.now, 1)
 	self, _ := v.o.Peers.Peer(v.o.ID)
 	for _, p := range v.o.Peers.Members() {
 		if p.ID != v.o.ID {

@@ -100,14 +100,17 @@ type Roster struct {
 	// mismatches lists peers from a separately bootstrapped group with this group's name; see group_identity.go.
 	mismatches []mismatch
 	// originCheck keeps an empty member out of another deployment; see other_deployments.go.
-	originCheck originCheck
+	originCheck inquiry
+	// peersOrigin is the origin of the group that runs at the addresses in Identity.Peers, or 0 if originCheck has not found it.
+	peersOrigin uint32
 
-	// peerCheck tracks a request for the voters' configurations, sent when an unknown peer tries to lead. The next
-	// field holds the newest answer; see unknown_peers.go.
-	peerCheck peerCheck
-	told      toldConfiguration
-	// askedAt is when this member last asked the voters for their configurations, or 0. It rate-limits those requests.
-	askedAt time.Duration
+	// peerCheck asks the voters about an unknown peer that tries to lead; see unknown_peers.go. It is reset on contact with a
+	// leader, or once the answers justify rejecting the peer.
+	peerCheck inquiry
+	// answered lists the voters that have answered peerCheck. A voter that has lost its data does not count.
+	answered []raft.PeerID
+	// told is the newest configuration in any answer.
+	told toldConfiguration
 	// acceptedUnknown is the last peer that this member accepted as a leader or candidate without being able to confirm
 	// that the peer is a voter.
 	acceptedUnknown raft.PeerID
@@ -134,9 +137,9 @@ type times struct {
 	// mismatch is how long a peer from another group stays in Status.MismatchedPeers after its last message. It spans
 	// at least two vote requests, so a peer that keeps campaigning stays listed.
 	mismatch time.Duration
-	// peerCheck is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
+	// inquiry is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
 	// would have answered by then, or elected a leader. An empty member waits as long for an answer from Options.Peers.
-	peerCheck time.Duration
+	inquiry time.Duration
 	// search is how long a peer must be silent before this member tries alternative addresses for it, and also the time
 	// between attempts. The wait keeps a healthy group from dialing outdated addresses.
 	search time.Duration
@@ -146,7 +149,7 @@ type times struct {
 func (r *Roster) Retime(election, heartbeat, contact, removedPause time.Duration) {
 	r.times = times{
 		election: election, heartbeat: heartbeat, contact: contact, removedPause: removedPause,
-		outsiderTerm: 10 * election, mismatch: 5 * election, peerCheck: 4 * election, search: election / 2,
+		outsiderTerm: 10 * election, mismatch: 5 * election, inquiry: 4 * election, search: election / 2,
 	}
 }
 
@@ -262,7 +265,7 @@ type Status struct {
 // Status returns a copy of the roster's findings.
 func (v *View) Status() Status {
 	return Status{
-		ChecksUnknownPeer: v.peerCheck.asked, AcceptedUnknown: v.acceptedUnknown, Superseded: v.superseded(),
+		ChecksUnknownPeer: v.peerCheck.isOpen, AcceptedUnknown: v.acceptedUnknown, Superseded: v.superseded(),
 		Relocated: v.addresses.RelocatedIn(v.configuration()), Avoided: v.avoidedPeers(), MismatchedPeers: v.MismatchedPeers(),
 		Refused: slices.Clip(v.refused), Refusals: v.refusals,
 		ContradictedBy: v.contradictedBy(), Survivors: slices.Clone(v.survivors),

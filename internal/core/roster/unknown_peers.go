@@ -2,7 +2,6 @@ package roster
 
 import (
 	"slices"
-	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/message"
@@ -81,7 +80,7 @@ func (v *View) MayEndTerm() bool {
 
 const (
 	// These limits keep a faulty message from raising the term to its maximum, 1<<62. One message may add at most
-	// MaxTermStep, which is enough for the jump that [View.ResetPeers] causes. As an exception, a voter's message may
+	// MaxTermStep, which is enough for the jump that a forced recovery causes. As an exception, a voter's message may
 	// set any term up to EnoughTerms+MaxTermStep. A member that is further behind catches up over several messages,
 	// whereas a fixed limit would lock it out permanently.
 	EnoughTerms = 1 << 61
@@ -143,23 +142,11 @@ func (v *View) DropMessage(from raft.PeerID, why string) bool {
 //     peer, until its own log has caught up.
 //   - A voter follows a leader, or a quorum has no newer configuration. The group then does not need the peer, which
 //     stays refused. Fewer answers are not enough, because those voters may all have missed the same change.
-//   - Neither happens within times.peerCheck. The peer is then accepted, as in plain Raft, because there may be no
+//   - Neither happens within times.inquiry. The peer is then accepted, as in plain Raft, because there may be no
 //     majority without it. With Options.StrictMembership an operator must confirm the peer, unless this member's vote
 //     has never counted.
 //
 // After a forced recovery, a group never accepts an unknown peer from before the recovery: see forced_recovery.go.
-
-// peerCheck tracks this member's attempt to verify an unknown leader or candidate by asking the known voters. It is
-// reset on contact with a leader, or once the answers justify rejecting the peer.
-type peerCheck struct {
-	asked bool
-	// waited is the time spent waiting for the voters to verify an unknown leader or candidate. It advances only while
-	// unknown peers keep sending requests.
-	waited time.Duration
-	// answered lists the voters that have sent their configuration. A reply from a voter that has lost its data does
-	// not count.
-	answered []raft.PeerID
-}
 
 // toldConfiguration is the newest configuration that a voter has sent, and the term of its entry.
 type toldConfiguration struct {
@@ -180,7 +167,7 @@ func (v *View) NewestKnown() (*raft.Configuration, raft.LogID) {
 // acceptsUnknownPeer reports whether a peer outside the configuration is accepted as a leader or candidate anyway. That
 // happens only after this member has asked the known voters about the peer, and too few have answered in time.
 func (v *View) acceptsUnknownPeer(id raft.PeerID) bool {
-	if v.peerCheck.waited < v.times.peerCheck || v.member.HeardLately() || v.predatesRecovery(id) {
+	if !v.peerCheck.hasTimedOut(&v.times) || v.member.HeardLately() || v.predatesRecovery(id) {
 		return false
 	}
 	if v.leftOutOfOldRecovery(id) {
@@ -219,18 +206,12 @@ func (v *View) checkUnknownPeer(m *raft.Message) {
 	if vote != nil && (v.member.Removed() || v.member.LeftOut()) {
 		pause = v.times.removedPause
 	}
-	if v.askedAt == 0 || v.now-v.askedAt >= pause {
+	if v.peerCheck.mayRepeat(v.now, pause) {
 		v.askMembers()
 	}
 	if (vote == nil || !vote.Pre) && v.acceptsUnknownPeer(m.From) {
 		v.acceptedUnknown = m.From
 	}
-}
-
-// timeAskingSince returns how much of the time since a request counts as waiting for its answers. The time is capped, because
-// a long gap means that this member had stopped asking.
-func (v *View) timeAskingSince(askedAt time.Duration) time.Duration {
-	return min(v.now-askedAt, 2*v.times.election)
 }
 
 // askMembers asks the known voters for their configurations. If this member has a leader, only voters with a newer
@@ -240,19 +221,15 @@ func (v *View) askMembers() {
 	if v.isMember() {
 		question.Addr, _ = v.Address(v.o.ID)
 	}
-	switch d := &v.peerCheck; {
-	case v.member.HeardLately():
-		question.Newest = v.configuration().Index
-	case d.asked:
-		d.waited += v.timeAskingSince(v.askedAt)
-	default:
-		d.asked = true
+	if v.member.HeardLately() {
+		question.Newest, v.peerCheck.askedAt = v.configuration().Index, max(v.now, 1)
+	} else {
+		v.peerCheck.noteQuestion(v.now, &v.times)
 	}
 	// The only voter needs no answer, unless it can't lead: a forced recovery on another member may then be its way out.
 	if !v.log.LacksState() {
 		v.endPeerCheck(false)
 	}
-	v.askedAt = max(v.now, 1)
 	v.eachVoter(func(id raft.PeerID) { v.send(id, question) })
 	newest, _ := v.NewestKnown()
 	// If a peer has sent a newer configuration, ask its voters too. They may know of an even newer one.
@@ -301,13 +278,12 @@ func (v *View) onMembers(m *raft.Message, b *message.Members) {
 
 // countAnswer records a voter's answer about an unknown leader or candidate.
 func (v *View) countAnswer(from raft.Incarnation, led bool) {
-	d := &v.peerCheck
 	newest, _ := v.NewestKnown()
-	if !d.asked || !newest.IsVoter(from.ID) || !newest.Counts(from.ID, from.Number) {
+	if !v.peerCheck.isOpen || !newest.IsVoter(from.ID) || !newest.Counts(from.ID, from.Number) {
 		return
 	}
-	if !slices.Contains(d.answered, from.ID) {
-		d.answered = append(d.answered, from.ID)
+	if !slices.Contains(v.answered, from.ID) {
+		v.answered = append(v.answered, from.ID)
 	}
 	v.endPeerCheck(led)
 }
@@ -315,17 +291,21 @@ func (v *View) countAnswer(from raft.Incarnation, led bool) {
 // endPeerCheck ends the check if a voter has reported a leader, or if a quorum knows no newer configuration. The unknown peer
 // then stays rejected.
 func (v *View) endPeerCheck(led bool) {
-	d := &v.peerCheck
 	newest, _ := v.NewestKnown()
 	nothingNewer := func(id raft.PeerID) bool {
 		if id == v.o.ID {
 			return v.log.KnowsConfiguration() && newest.Counts(id, v.log.Incarnation())
 		}
-		return slices.Contains(d.answered, id)
+		return slices.Contains(v.answered, id)
 	}
 	if led || ballotbox.Agreed(newest, nothingNewer) {
-		*d = peerCheck{}
+		v.resetPeerCheck()
 	}
+}
+
+// resetPeerCheck forgets the wait and the answers, but not the time of the last question, which limits the rate of questions.
+func (r *Roster) resetPeerCheck() {
+	r.peerCheck, r.answered = inquiry{askedAt: r.peerCheck.askedAt}, nil
 }
 
 // learnConfiguration adopts a peer's configuration in place of one that was lost with a damaged snapshot, and reports
