@@ -49,7 +49,7 @@ var hostScripted = []mutant{
 		{"replied, l.since, l.sleep.sleptAt)", "replied, l.since)"}}},
 	{"on a host, a rest makes followers seem to lag", "internal/core/quiescence.go", [][2]string{
 		{"return c.o.Links != nil && c.leading.sleep", "return false && c.leading.sleep"}}},
-	{"on a host, the commit index is announced twice", "internal/core/fast_paths.go", [][2]string{
+	{"on a host, the commit index is announced twice", "internal/core/commit_announcements.go", [][2]string{
 		{"p.toldAhead = commit", ""}}},
 	{"on a host, liveness acknowledges entries", "internal/core/quiescence.go", [][2]string{
 		{"\tc.roster().KeepContact(p.ID)\n",
