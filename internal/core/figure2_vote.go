@@ -73,7 +73,7 @@ const (
 	// The remaining reasons to refuse a vote are this library's additions to the paper.
 
 	// notAVoter means that this member does not know the candidate as a voter. The candidate may have been removed, so
-	// it must not lead or depose the leader. unknown_peers.go describes how a new voter gets accepted.
+	// it must not lead or depose the leader. roster/unknown_peers.go describes how a new voter gets accepted.
 	notAVoter
 	// leaderIsHeard means that this member has a healthy leader, which a candidate must not disrupt (thesis §4.2.3).
 	// Leadership transfers are exempt.

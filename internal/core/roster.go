@@ -16,6 +16,7 @@ type (
 	Survivor = roster.Survivor
 )
 
+// roster returns the view of this member's roster at this moment. It is inlined, which keeps the view on the stack.
 func (c *Core) roster() *roster.View {
 	return c.known.In(rosterMember{c}, &c.o.Identity, &c.log,
 		roster.Facts{Now: c.now, Slack: lagMargin * c.hosted.lag, WasMember: c.wasMember, WasCurrent: c.wasCurrent})
@@ -49,7 +50,7 @@ func (m rosterMember) RenewIncarnation()                    { m.c.renewIncarnati
 func (m rosterMember) RefusedCandidate(id raft.PeerID)      { m.c.noteRefusedCandidate(id) }
 func (m rosterMember) Found(id raft.PeerID)                 { m.c.planHeartbeat(id) }
 
-func (m rosterMember) Passing(id raft.PeerID) (string, bool) {
+func (m rosterMember) ChangingAddr(id raft.PeerID) (string, bool) {
 	l := m.c.leading
 	if l == nil {
 		return "", false

@@ -6,7 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file serves forced recoveries. The core's forced_recovery.go and surviving_writes.go explain them.
+// This file serves forced recoveries. The core's forced_recovery.go and roster/surviving_writes.go explain them.
 
 // GiveUp stores that a forced recovery has excluded this member.
 func (l *Log) GiveUp() { l.manager.SetIncarnation(message.GivenUpIncarnation) }

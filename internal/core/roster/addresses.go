@@ -64,7 +64,7 @@ func (v *View) knownAddress(id raft.PeerID) (string, bool) {
 	if p, ok := newest.Peer(id); ok {
 		return p.Addr, true
 	}
-	if addr, ok := v.member.Passing(id); ok {
+	if addr, ok := v.member.ChangingAddr(id); ok {
 		return addr, true
 	}
 	if learned != "" {
@@ -180,8 +180,8 @@ func (v *View) searchRoutes(id raft.PeerID) []addresses.Route {
 	return addresses.Routes(there, back)
 }
 
-// Advance follows the addresses in the log, and now and then searches for the voters if the member has no leader. It then
-// returns true, and a leader must call [View.SearchFollower] for each follower.
+// Advance adapts to the addresses in the log, and reports whether a search for silent peers is due. A member without a leader
+// then searches for the voters. A leader must call [View.SearchFollower] for each follower.
 func (v *View) Advance() (searches bool) {
 	v.followOwnMove()
 	v.dropStoredRelocations()

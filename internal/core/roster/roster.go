@@ -13,7 +13,6 @@ package roster
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/addresses"
@@ -50,7 +49,7 @@ type Identity struct {
 	// StrictMembership makes this member reject any leader or candidate that it can't confirm to be a voter. It has no
 	// effect while the member has no data; see unknown_peers.go.
 	StrictMembership bool
-	// Witness is set if this member has no state machine; see witness.go. A witness has no Version or Schema, and
+	// Witness is set if this member has no state machine; see the core's witness.go. A witness has no Version or Schema, and
 	// CatchUpBytes limits the log that it keeps for the other voters.
 	Witness bool
 }
@@ -61,11 +60,12 @@ type Member interface {
 	Leader() raft.PeerID
 	// HeardLately reports whether the member leads, or has heard a leader within an election timeout.
 	HeardLately() bool
-	// Removed reports whether the member knows that it was removed, and LeftOut whether it probably was.
+	// Removed reports whether the member knows that it was removed.
 	Removed() bool
+	// LeftOut reports whether the member was probably removed, because a voter has sent a newer configuration without it.
 	LeftOut() bool
-	// Passing returns the address of a peer that this leader is adding or removing.
-	Passing(id raft.PeerID) (addr string, ok bool)
+	// ChangingAddr returns the address of a peer that this leader is adding or removing.
+	ChangingAddr(id raft.PeerID) (addr string, ok bool)
 	// Keeps reports whether this leader sends a peer its log, and is not removing that peer.
 	Keeps(id raft.PeerID) bool
 
@@ -75,7 +75,7 @@ type Member interface {
 	StepDown(term raft.Term, cause error)
 	// Discard removes the entries of a failed bootstrap, from the given index on.
 	Discard(from raft.Index)
-	// RenewIncarnation takes away the member's vote.
+	// RenewIncarnation gives the member's data directory a new ID, so that its vote no longer counts.
 	RenewIncarnation()
 	// RefusedCandidate reports that a candidate with a shorter log was refused.
 	RefusedCandidate(id raft.PeerID)
@@ -87,14 +87,14 @@ type Member interface {
 type Roster struct {
 	times times
 
-	// contacts holds the last message of each peer; see contacts.go.
+	// contacts records when each peer has last sent a message; see contacts.go.
 	contacts []peerContact
 
 	// addresses holds the peer addresses that don't come from the log; see addresses.go.
 	addresses addresses.Book
 	// searchAt is when this member next tries to reach unresponsive peers at alternative addresses.
 	searchAt time.Duration
-	// move keeps a copy away from its original; see copies.go.
+	// move records whether this member has moved, or is a copy; see copies.go.
 	move ownMove
 
 	// mismatches lists peers from a separately bootstrapped group with this group's name; see group_identity.go.
@@ -129,8 +129,10 @@ type Roster struct {
 // times holds the durations of this package.
 type times struct {
 	election, heartbeat time.Duration
-	// contact and removedPause are those of the core.
-	contact, removedPause time.Duration
+	// contact is how long a peer's last message counts as recent.
+	contact time.Duration
+	// removedPause is the time between two questions of a removed member.
+	removedPause time.Duration
 	// outsiderTerm rate-limits how often messages from non-voters can make this leader step down. It keeps a faulty
 	// peer from causing constant elections.
 	outsiderTerm time.Duration
@@ -149,15 +151,15 @@ type times struct {
 func (r *Roster) Retime(election, heartbeat, contact, removedPause time.Duration) {
 	r.times = times{
 		election: election, heartbeat: heartbeat, contact: contact, removedPause: removedPause,
-		outsiderTerm: 10 * election, mismatch: 5 * election, inquiry: 4 * election, search: election / 2,
+		outsiderTerm: OutsiderPause * election, mismatch: 5 * election, inquiry: 4 * election, search: election / 2,
 	}
 }
 
-// ConfirmAll records that the operator has named every address.
+// ConfirmAll records that the operator has named every address, so that none is unconfirmed; see copies.go.
 func (r *Roster) ConfirmAll() { r.move.isConfirmed = true }
 
-// Learned returns how many addresses were learned from messages.
-func (r *Roster) Learned() int { return r.addresses.Len() }
+// LearnedAddrs returns how many addresses were learned from messages.
+func (r *Roster) LearnedAddrs() int { return r.addresses.Len() }
 
 // Footprint adds the memory that a turn reads to l.
 func (r *Roster) Footprint(l *prefetch.List, leads bool) {
@@ -167,7 +169,8 @@ func (r *Roster) Footprint(l *prefetch.List, leads bool) {
 	}
 }
 
-// Facts describe a member at one moment.
+// Facts describe a member at one moment. A [View] copies them, so no method of [Member] may change them, and a view must not
+// outlive the input for which it was made. Whatever such a method can change, such as the leader or the log, is not a fact.
 type Facts struct {
 	Now time.Duration
 	// Slack is how much longer than usual a reply may take under the current load.
@@ -231,56 +234,6 @@ func (v *View) Receive(m *raft.Message) bool {
 		return false
 	}
 	return true
-}
-
-// Status is what operators see of a roster.
-type Status struct {
-	// ChecksUnknownPeer is set once this member has asked the voters about an unknown peer that tries to lead. Contact
-	// with a leader clears the flag.
-	ChecksUnknownPeer bool
-	// AcceptedUnknown is the last peer that this member accepted as a leader or candidate without being able to confirm
-	// that the peer is a voter.
-	AcceptedUnknown raft.PeerID
-	// Superseded is set if this member bootstrapped a group, and abandoned it on learning that the group already
-	// existed.
-	Superseded bool
-	// Relocated lists the members that answer at addresses other than the configured ones.
-	Relocated []raft.Peer
-	// Avoided lists the members whose configured addresses must not be dialed, with those addresses; see copies.go. It includes
-	// this member, if that has moved.
-	Avoided []raft.Peer
-	// MismatchedPeers lists the peers from another group of the same name; see group_identity.go.
-	MismatchedPeers []raft.PeerID
-	// Refused lists peers whose messages this member has rejected, up to a fixed number of peers. It must not be
-	// modified.
-	Refused []Refused
-	// Refusals counts all refused messages.
-	Refusals uint64
-	// ContradictedBy names a leader whose log contradicts entries that this member has committed, or may lack its writes.
-	ContradictedBy raft.PeerID
-	// Survivors has the results of the last call of [View.CompareLogs].
-	Survivors []Survivor
-}
-
-// Status returns a copy of the roster's findings.
-func (v *View) Status() Status {
-	return Status{
-		ChecksUnknownPeer: v.peerCheck.isOpen, AcceptedUnknown: v.acceptedUnknown, Superseded: v.superseded(),
-		Relocated: v.addresses.RelocatedIn(v.configuration()), Avoided: v.avoidedPeers(), MismatchedPeers: v.MismatchedPeers(),
-		Refused: slices.Clip(v.refused), Refusals: v.refusals,
-		ContradictedBy: v.contradictedBy(), Survivors: slices.Clone(v.survivors),
-	}
-}
-
-// Summary detects important changes of a [Status] without allocating, unless the roster has a problem.
-func (v *View) Summary() (refused, avoided int, acceptedUnknown raft.PeerID) {
-	return len(v.refused), len(v.avoidedPeers()), v.acceptedUnknown
-}
-
-// HasProblem reports whether the roster has a finding that only the full [Status] can describe.
-func (v *View) HasProblem() bool {
-	return v.superseded() || v.contradictedBy() != "" ||
-		len(v.MismatchedPeers())+len(v.addresses.RelocatedIn(v.configuration())) > 0
 }
 
 func (v *View) configuration() *raft.Configuration { return v.log.Configuration() }

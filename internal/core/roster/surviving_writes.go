@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file keeps a forced recovery (forced_recovery.go) from destroying writes that another survivor has. Before the
+// This file keeps a forced recovery (the core's forced_recovery.go) from destroying writes that another survivor has. Before the
 // recovery, a member compares its log with those of the other members. After it, a member whose committed entries the
 // recovered group lacks stays out of that group, because the leader's next snapshot would replace them.
 //
@@ -71,7 +71,7 @@ func (v *View) isSurvivorAhead(b *message.Members) bool {
 	return v.log.LastLed().Less(cmp.Or(b.LastLed, b.Last))
 }
 
-// Contradiction is why the message of a leader in conflict is dropped.
+// Contradiction is the reason for dropping the message of a leader that contradicts committed entries.
 const Contradiction = "it claims to lead, but contradicts committed entries"
 
 // conflict records a leader whose log contradicts this member's committed entries, or may lack its writes because of a recovery.

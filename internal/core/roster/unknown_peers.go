@@ -36,7 +36,7 @@ func (v *View) Authorize(m *raft.Message) bool {
 	}
 	reach := max(v.log.Term(), EnoughTerms) + MaxTermStep
 	switch m.Body.(type) {
-	case *message.RequestVote: // onRequestVote checks the sender, so that it can tell a removed member of its removal
+	case *message.RequestVote: // the core checks the sender, so that it can tell a removed member of its removal
 		return m.Term <= reach || v.DropMessage(m.From, "its term is too far above the current one")
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.TimeoutNow:
 		switch leads := v.member.Leader() == m.From; {
@@ -69,7 +69,10 @@ func (v *View) Authorize(m *raft.Message) bool {
 	return true
 }
 
-// MayEndTerm reports whether a peer without a vote may now make this leader step down, and if so, begins the next pause.
+// OutsiderPause is the number of election timeouts that must pass between two terms that peers without a vote end.
+const OutsiderPause = 10
+
+// MayEndTerm reports whether a peer without a vote may now make this leader step down. If so, it begins the next pause.
 func (v *View) MayEndTerm() bool {
 	if v.now < v.outsiderTermAt {
 		return false
@@ -121,14 +124,14 @@ type Refused struct {
 	Why  string
 }
 
-// MaxRefused limits how many rejected messages, each with its sender and reason, are kept for the status.
-const MaxRefused = 16
+// maxRefused limits how many rejected messages, each with its sender and reason, are kept for the status.
+const maxRefused = 16
 
 // DropMessage records an ignored message's sender and reason, for display in the status. It sends no answer, and
 // returns false.
 func (v *View) DropMessage(from raft.PeerID, why string) bool {
 	v.refusals++
-	if r := (Refused{from, why}); len(v.refused) < MaxRefused && !slices.Contains(v.refused, r) {
+	if r := (Refused{from, why}); len(v.refused) < maxRefused && !slices.Contains(v.refused, r) {
 		v.refused = append(v.refused, r)
 	}
 	return false
@@ -146,7 +149,7 @@ func (v *View) DropMessage(from raft.PeerID, why string) bool {
 //     majority without it. With Options.StrictMembership an operator must confirm the peer, unless this member's vote
 //     has never counted.
 //
-// After a forced recovery, a group never accepts an unknown peer from before the recovery: see forced_recovery.go.
+// After a forced recovery, a group never accepts an unknown peer from before the recovery: see recoveries.go.
 
 // toldConfiguration is the newest configuration that a voter has sent, and the term of its entry.
 type toldConfiguration struct {
