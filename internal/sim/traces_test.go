@@ -174,8 +174,8 @@ func TestEverySettingIsTraced(t *testing.T) {
 		}
 	}
 	note := func(v reflect.Value) {
-		for field, value := range v.Fields() {
-			played[field.Name] = played[field.Name] || !value.IsZero()
+		for _, field := range reflect.VisibleFields(v.Type()) {
+			played[field.Name] = played[field.Name] || !v.FieldByIndex(field.Index).IsZero()
 		}
 	}
 	for i, name := range slices.Sorted(maps.Keys(tracedSettings)) {
