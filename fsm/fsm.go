@@ -6,6 +6,10 @@
 // Implement [StateMachine] and its [Saver]; for a small state, [Bytes] is all that you need. The
 // other interfaces are either optional, or implemented by the member and passed to your methods.
 //
+// The StateMachine is the last part that a write passes. Once package ballotbox has committed the entry, the Applier in
+// internal/member/apply calls [StateMachine.Apply] with it, on every member and in log order. The result then returns to
+// the caller of Node.Apply in package node.
+//
 // You choose the encoding of the state. With go-msgpack, store a map's structs by pointer, as the example
 // "Msgpack" does: version 2.1.5 corrupts a map[K]SomeStruct without an error when it decodes one.
 //
