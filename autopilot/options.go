@@ -35,6 +35,10 @@ const (
 type Options struct {
 	// Seeds are the transport addresses of some or all machines; each must belong to a single machine. A majority of
 	// them must agree to bootstrap the group. To join the group later, one seed is enough.
+	//
+	// An empty machine trusts only its own seeds and the leader that they name, and a machine with another group's data
+	// is refused. Members may restart at other addresses, as long as one seed still leads to the group. The transport
+	// must carry transport.JoinRequest, as all built-in ones do, except that for sofa-jraft.
 	Seeds []string
 	// SeedName is an alternative to Seeds: a host:port whose host resolves to all machines, ready or not. Bootstrapping
 	// the group needs at least Expect machines, and all machines must agree.
@@ -42,7 +46,7 @@ type Options struct {
 	// LookupHost resolves SeedName, and must return when its context ends. Default: that of [net.DefaultResolver].
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// Expect is the number of machines that bootstrap the group as its initial voters. If it is 0, this machine only
-	// joins an existing group.
+	// joins an existing group. Bootstrapping takes at least four election timeouts.
 	//
 	// Machines bootstrap by themselves only if node.Options.Bootstrap allows it, which by default it does only on one machine;
 	// see [node.BootstrapDefault]. Otherwise call [Pilot.Bootstrap] once to create the group.
@@ -76,7 +80,9 @@ type Applicant struct {
 	// Removed is true if the applicant claims to have a log, but is no longer in the configuration. It is set only on
 	// the leader, which has the final say on admission.
 	//
-	// Admit can readmit members that the autopilot removed, but not those that an operator removed.
+	// Admit can readmit members that the autopilot removed, but not those that an operator removed. The group
+	// remembers the last 128 members that the autopilot removed, and earlier ones stay out. So does a member that was
+	// removed while the disks were full, if all members restarted before they had room.
 	Removed bool
 }
 

@@ -35,7 +35,7 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // voters. If one is silent, a majority of them is enough after four election timeouts, so name only members that are running
 // and add the others later. If a majority of the old voters runs, a new voter with a longer log may be elected
 // instead, which undoes the reset. A witness can be neither this member nor one of the voters.
-// Read https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md first.
+// Read https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#the-quorum-is-lost first.
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then knows a leader, the
 // error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. So
@@ -121,8 +121,9 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // "raftctl dir recover", which also opens a bbolt log, and stores outside dir.
 //
 // Recover first copies the log to a directory recover-<time> in dir, and describes what it did in
-// the file audit.log there. It returns the new configuration. With [DryRun] it changes nothing;
-// [Force] has no effect.
+// the file audit.log there. Each line of that file is a JSON object with the fields time, what, stage (begin, done or
+// failed), cluster, group, peer, term, last, before, after, copy and error. Recover returns the new configuration.
+// With [DryRun] it changes nothing; [Force] has no effect.
 //
 // The error wraps [raft.ErrBadConfiguration] if voters are unusable, [raft.ErrCorrupt] if the log is damaged, or
 // [fs.ErrNotExist] if dir holds no log. If another process uses dir, the error names that process.

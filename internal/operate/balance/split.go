@@ -85,8 +85,8 @@ const noRecovery = "0-0"
 // ErrOtherSide describes a replica that was excluded when its group was forced to recover from a lost quorum. It may
 // have writes that the group lacks, so only an operator may delete or overwrite it.
 var ErrOtherSide = errors.New("a replica from the other side of a recovery, which may have " +
-	"acknowledged writes that the group lacks; see docs/RUNBOOK.md. To discard those writes, stop that " +
-	"process and empty its directory, or call Host.Remove there")
+	"acknowledged writes that the group lacks; see docs/RUNBOOK.md#a-lost-majority-has-started-again. " +
+	"To discard those writes, stop that process and empty its directory, or call Host.Remove there")
 
 var errOtherTarget = fmt.Errorf("the target keeps %w", ErrOtherSide)
 

@@ -9,7 +9,7 @@ import (
 // keepDirectory is the advice for a member whose committed entries contradict its leader's log.
 const keepDirectory = "as after a recovery from a shorter log. Stop it, and keep its directory, which may have the only " +
 	"copy of acknowledged writes. Then repeat the writes that you need and start it empty, or recover from that directory " +
-	"instead; see docs/RUNBOOK.md"
+	"instead; see docs/RUNBOOK.md#split-brain-and-wrong-data"
 
 // addAgain is the advice for a member that a forced recovery has excluded. Emptying its directory is not enough: empty
 // members that may bootstrap try to create the old group again, and are excluded again.
@@ -26,12 +26,13 @@ func WhyGivenUp(s *core.Status) string {
 		return "this member has stopped serving, because the group was recovered without it. Its " +
 			"directory is kept, and may have acknowledged writes that the recovered group lacks. Stop it, " +
 			"and move the directory's contents away. " + addAgain + ". To keep this data instead, stop the " +
-			"recovered group, and recover with this directory; see docs/RUNBOOK.md"
+			"recovered group, and recover with this directory; see docs/RUNBOOK.md#a-lost-majority-has-started-again"
 	case s.ContradictedBy != "":
 		return fmt.Sprintf("this member has committed entries that its leader %s lacks, %s", s.ContradictedBy, keepDirectory)
 	case s.RecoveredWithout != "":
 		return fmt.Sprintf("%s says that the group was recovered without this member. Stop it, and "+
-			"move its directory's contents away. %s; see docs/RUNBOOK.md", s.RecoveredWithout, addAgain)
+			"move its directory's contents away. %s; see docs/RUNBOOK.md#a-lost-majority-has-started-again",
+			s.RecoveredWithout, addAgain)
 	}
 	return ""
 }
