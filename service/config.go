@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/logs"
+	"github.com/jraft-go/jraft/internal/usertext"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/transport/tcptransport"
 )
@@ -245,7 +246,7 @@ func (c *Config) checkHTTP() error {
 		return err
 	}
 	var errs []error
-	if c.Password != "" && clean(c.Password) == "" {
+	if c.Password != "" && usertext.Clean(c.Password) == "" {
 		errs = append(errs, fmt.Errorf("service: the password in %s is blank", c.variable("password")))
 	}
 	if far := beyondLoopback(c.HTTP); far != "" && c.TLS == "" && !c.PlainHTTP {

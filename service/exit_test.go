@@ -43,6 +43,9 @@ func TestThePasswordMayBeInAFile(t *testing.T) {
 	require.Equal(t, 401, ask("GET", url+"/raft/status").status)
 	require.Equal(t, 200, ask("GET", url+"/raft/status", "Authorization: Bearer secret").status)
 
+	require.NoError(t, os.WriteFile(file, []byte("\xff\xfep\x00\xe4\x00\r\x00\n\x00"), 0o600))
+	require.Equal(t, "pä\n", parse(t).Password, "Windows PowerShell writes UTF-16")
+
 	t.Setenv("JOB_QUEUE_PASSWORD", "other")
 	require.Equal(t, "other", parse(t).Password)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/duration"
+	"github.com/jraft-go/jraft/internal/usertext"
 )
 
 // Flags adds the flags of a service to a set, and returns the Config that parsing the set fills.
@@ -80,7 +81,7 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 		if f.DefValue == "false" || f.DefValue == "0" {
 			set.Lookup(f.Name).DefValue = "" // omit the default from the help text
 		}
-		if value := os.Getenv(name); clean(value) != "" {
+		if value := os.Getenv(name); usertext.Clean(value) != "" {
 			if err := (setting{f.Value, nil, path}).Set(value); err != nil {
 				c.environment = errors.Join(c.environment,
 					fmt.Errorf("service: %s=%q is no value for --%s: %w", name, value, f.Name, err))
@@ -94,18 +95,19 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 // path is in the variable JRAFT_<NAME>_FILE.
 func (c *Config) readSecret(name string) string {
 	fileVariable := variableName("jraft_" + name + "_file")
-	secret, file := os.Getenv(c.variable(name)), clean(os.Getenv(fileVariable))
+	secret, file := os.Getenv(c.variable(name)), usertext.Clean(os.Getenv(fileVariable))
 	if secret != "" || file == "" {
 		return secret
 	}
-	text, err := os.ReadFile(file)
-	if err == nil && clean(string(text)) == "" {
+	content, err := os.ReadFile(file)
+	text := usertext.OfFile(content)
+	if err == nil && usertext.Clean(text) == "" {
 		err = fmt.Errorf("%s is empty", file)
 	}
 	if err != nil {
 		c.environment = errors.Join(c.environment, fmt.Errorf("service: %s: %w", fileVariable, err))
 	}
-	return string(text)
+	return text
 }
 
 func (c *Config) defineProcess(f *flag.FlagSet) {
@@ -194,7 +196,7 @@ func (c *Config) setLabel(text string) error {
 		if c.Node.Labels == nil {
 			c.Node.Labels = map[string]string{}
 		}
-		c.Node.Labels[trim(key)] = clean(value)
+		c.Node.Labels[usertext.Trim(key)] = usertext.Clean(value)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/operate/audit"
+	"github.com/jraft-go/jraft/internal/usertext"
 	"github.com/jraft-go/jraft/service/internal/owner"
 )
 
@@ -30,7 +31,7 @@ func (s *Server) newGuard() guard {
 	case c.Authorize != nil:
 		return guard{authorize: c.Authorize}
 	case c.Password != "":
-		if p := clean(c.Password); comment.MatchString(p) || strings.ContainsFunc(p, unicode.IsControl) {
+		if p := usertext.Clean(c.Password); comment.MatchString(p) || strings.ContainsFunc(p, unicode.IsControl) {
 			c.log().Warn("service: " + c.variable("password") + " seems to hold a comment or a second " +
 				"line, which counts as a part of the password")
 		}
@@ -66,7 +67,7 @@ func hasPassword(r *http.Request, password string) bool {
 		_, given, _ = r.BasicAuth()
 	}
 	got, matches := sha256.Sum256([]byte(given)), 0 // hash, so that the compared values have equal length
-	for _, form := range []string{password, trim(password), clean(password)} {
+	for _, form := range []string{password, usertext.Trim(password), usertext.Clean(password)} {
 		want := sha256.Sum256([]byte(form))
 		matches |= subtle.ConstantTimeCompare(got[:], want[:])
 	}

@@ -9,30 +9,12 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode"
+
+	"github.com/jraft-go/jraft/internal/usertext"
 )
 
 // This file parses the values of flags and environment variables. It tolerates or reports common mistakes, such as
 // stray quotes, Windows line endings and trailing comments.
-
-// trim removes invisible characters around a value, such as a Windows line ending.
-func trim(text string) string {
-	return strings.TrimFunc(text, func(r rune) bool {
-		return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b'
-	})
-}
-
-// clean is like trim, but also removes surrounding quotes, which "docker run --env-file" keeps.
-func clean(text string) string {
-	text = trim(text)
-	for _, q := range [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}} {
-		rest, opens := strings.CutPrefix(text, q[0])
-		if inner, closes := strings.CutSuffix(rest, q[1]); opens && closes {
-			return trim(inner)
-		}
-	}
-	return text
-}
 
 // comment matches a trailing comment from an environment file. Most programs that read such files leave it in the
 // value.
@@ -56,7 +38,7 @@ func (s setting) Set(text string) (err error) {
 		}
 		return s.Value.Set(text)
 	}
-	text = clean(text)
+	text = usertext.Clean(text)
 	if comment.MatchString(text) {
 		return errors.New("a comment has become a part of the value: put it on a line of its own")
 	}
@@ -124,7 +106,7 @@ func readPath(text string) (string, error) {
 	if exists(text) {
 		return text, nil
 	}
-	text = clean(text)
+	text = usertext.Clean(text)
 	switch {
 	case exists(text):
 	case forShell.MatchString(text):
@@ -186,7 +168,7 @@ func (l *commandLine) check() error {
 		return fmt.Errorf("service: %q on the command line is not a flag, so it and all later arguments would be ignored: %s", rest[0], advice)
 	}
 	const quote = "write a list without spaces, or put the value in quotes"
-	if _, isTruth := truthOf(clean(rest[0])); isTruth && l.last.IsBoolFlag() {
+	if _, isTruth := truthOf(usertext.Clean(rest[0])); isTruth && l.last.IsBoolFlag() {
 		return stray("write --FLAG=" + rest[0])
 	}
 	if strings.HasSuffix(l.lastText, ",") || strings.HasPrefix(rest[0], ",") || l.lastText == "=" {

@@ -13,8 +13,7 @@ import (
 	"os"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/jraft-go/jraft/internal/usertext"
 )
 
 // File is a PEM file. Errors refer to it by Name, and never quote Text, which may be secret.
@@ -182,12 +181,7 @@ func (f File) blocks() (all []block, skipped []error) {
 	return all, skipped
 }
 
-// plainText normalizes the changes that editors and shells make to a file: UTF-16, byte order marks, other line
-// endings, and the missing line break where cat has joined two files.
+// plainText returns the text of a file, with the line break that is missing where cat has joined two files.
 func plainText(b []byte) string {
-	// The decoder replaces what it can't decode, and never fails.
-	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), string(b))
-	// Joined files have further byte order marks, and zero bytes if UTF-16 text was appended to an ASCII file.
-	text = strings.NewReplacer("\ufeff", "", "\x00", "", "\r\n", "\n", "\r", "\n").Replace(text)
-	return strings.ReplaceAll(text, "-----"+begin, "-----\n"+begin)
+	return strings.ReplaceAll(usertext.OfFile(b), "-----"+begin, "-----\n"+begin)
 }

@@ -19,7 +19,7 @@ const DeferVariable = "RAFTCTL_DEFER_FAILURE"
 // deferFailure prints err, stores it for the next run of raftctl, and returns nil. It returns err itself if no file is
 // named for that, or if the file can't be written.
 func (t *taker) deferFailure(err error) error {
-	file := os.Getenv(DeferVariable)
+	file := cli.Getenv(DeferVariable)
 	f, known := errors.AsType[*cli.Failure](err)
 	if file == "" || !known {
 		return err
@@ -34,7 +34,7 @@ func (t *taker) deferFailure(err error) error {
 
 // TakeDeferredFailure returns the failure that an earlier run has deferred, if any, and removes its file.
 func TakeDeferredFailure() error {
-	file := os.Getenv(DeferVariable)
+	file := cli.Getenv(DeferVariable)
 	if file == "" {
 		return nil
 	}

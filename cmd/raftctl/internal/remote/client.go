@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/internal/net/dialing"
 	"github.com/jraft-go/jraft/raft"
@@ -123,15 +123,15 @@ var headerForm = regexp.MustCompile(`^\s*[^\s:"]+\s*:[\t\P{Cc}]*$`)
 
 // connect prepares the client after the flags are known.
 func (c *Client) connect() error {
+	// Remove line breaks from the header. Users may encode credentials with GNU base64, which wraps its output.
+	c.header = strings.NewReplacer("\r", "", "\n", "").Replace(
+		cmp.Or(c.header, cli.Getenv(HeaderVariable)))
 	if err := c.parseAddrs(); err != nil {
 		return err
 	}
 	if err := raft.GroupID(c.group).Validate(); c.group != "" && err != nil {
 		return cli.Failed(err, "correct --group")
 	}
-	// Remove line breaks from the header. Users may encode credentials with GNU base64, which wraps its output.
-	c.header = strings.NewReplacer("\r", "", "\n", "").Replace(
-		cmp.Or(c.header, os.Getenv(HeaderVariable)))
 	if c.header != "" && !headerForm.MatchString(c.header) {
 		return cli.Failed(errors.New("the header has no colon after its name, or has a control character"),
 			`write it as "Name: value"`)
@@ -140,7 +140,7 @@ func (c *Client) connect() error {
 	transport.DialContext = Dial
 	transport.MaxIdleConnsPerHost = idleConnections
 	transport.ExpectContinueTimeout = AnswerTime
-	if file := cmp.Or(c.ca, os.Getenv(caVariable)); file != "" {
+	if file := cmp.Or(c.ca, cli.Getenv(caVariable)); file != "" {
 		authorities, err := cli.CertificatesIn(file)
 		if err != nil {
 			return cli.Failed(err, "correct --ca or "+caVariable)
@@ -156,7 +156,7 @@ func (c *Client) connect() error {
 func (c *Client) parseAddrs() error {
 	c.addrs = cli.Items(c.addrs...)
 	if len(c.addrs) == 0 {
-		c.addrs = cli.Items(os.Getenv(AddrVariable))
+		c.addrs = cli.Items(cli.Getenv(AddrVariable))
 	}
 	if len(c.addrs) == 0 {
 		return cli.Failed(errors.New("no address of a member is given"),
@@ -164,7 +164,8 @@ func (c *Client) parseAddrs() error {
 	}
 	c.users = map[string]*url.Userinfo{}
 	for i, a := range c.addrs {
-		if !strings.Contains(a, "://") {
+		hasScheme := strings.Contains(a, "://")
+		if !hasScheme {
 			a = "http://" + a
 		}
 		u, err := url.Parse(strings.TrimRight(a, "/"))
@@ -176,6 +177,11 @@ func (c *Client) parseAddrs() error {
 		}
 		user := u.User
 		u.User = nil
+		// Any header may be a password.
+		if hasPassword := user != nil || c.header != ""; hasPassword && !hasScheme && !address.IsLoopback(u.Hostname()) {
+			return cli.Failed(fmt.Errorf("address %d has no scheme, so the password might cross the network in plain text", i+1),
+				fmt.Sprintf("write https://%s%s if the service has TLS, or %s to allow plain text", u.Host, u.Path, u))
+		}
 		c.addrs[i], c.users[u.String()] = u.String(), user
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -148,7 +147,7 @@ func (t *dirTool) refuseIfLed(ctx context.Context, d *directory) error {
 
 // clientForRecovery returns a client for the addresses in the environment, or nil if there are no usable ones.
 func (t *dirTool) clientForRecovery() *remote.Client {
-	if os.Getenv(remote.AddrVariable) == "" {
+	if cli.Getenv(remote.AddrVariable) == "" {
 		return nil
 	}
 	c, err := remote.FromEnvironment()
