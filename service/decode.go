@@ -3,6 +3,8 @@ package service
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -16,14 +18,15 @@ var errMalformed = errors.New("the request's body is malformed")
 // its error with 400 and says that nothing has changed, also if the error comes from a type's own UnmarshalJSON or
 // UnmarshalText. A body that is too long gets 413.
 //
-// The body must be UTF-8, and may begin with a byte order mark. Fields that value lacks are ignored.
+// The body must be UTF-8, and may begin with a byte order mark. Decode follows the rules of [json.Unmarshal], so names match in any
+// letter case. But it drops no data: it refuses a field that value lacks or that comes twice, and text with half a character.
+// A type's own UnmarshalJSON decides by itself on unknown fields.
+//
+// To ignore unknown fields, as those of a webhook, decode a [json.RawMessage], and pass that to json.Unmarshal.
 func Decode[T any](r *http.Request, value *T) error {
 	text, err := io.ReadAll(r.Body)
 	if err == nil {
-		err = checkUTF8(text)
-	}
-	if err == nil {
-		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), value)
+		err = unmarshalAll(bytes.TrimPrefix(text, []byte("\ufeff")), value)
 	}
 	if err == nil || errors.As(err, new(*http.MaxBytesError)) {
 		return err
@@ -31,15 +34,23 @@ func Decode[T any](r *http.Request, value *T) error {
 	return fmt.Errorf("%w: %w", errMalformed, err)
 }
 
-// checkUTF8 is needed because encoding/json silently replaces the letters of another encoding with U+FFFD.
-func checkUTF8(text []byte) error {
-	for at := 0; at < len(text); {
-		r, size := utf8.DecodeRune(text[at:])
-		// No JSON has a zero byte, but most text in UTF-16 does.
-		if r == 0 || (r == utf8.RuneError && size == 1) {
-			return fmt.Errorf("it has the byte %#02x at offset %d; send the text as UTF-8", text[at], at)
-		}
-		at += size
+var dropNothing = jsonv2.JoinOptions(json.DefaultOptionsV1(),
+	jsonv2.RejectUnknownMembers(true), jsontext.AllowDuplicateNames(false), jsontext.AllowInvalidUTF8(false))
+
+func unmarshalAll[T any](text []byte, value *T) error {
+	err := jsonv2.Unmarshal(text, value, dropNothing)
+	if !errors.As(err, new(*json.SyntaxError)) {
+		return err
 	}
-	return nil
+	// Only the errors of version 2 name the field. They can't be the default, because that option also refuses struct tags
+	// that json.Unmarshal accepts.
+	again := jsonv2.Unmarshal(text, new(T), dropNothing, json.ReportErrorsWithLegacySemantics(false))
+	if named, ok := errors.AsType[*jsontext.SyntacticError](again); ok {
+		err = named
+	}
+	// No JSON has a zero byte, but most text in UTF-16 does.
+	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
+		return fmt.Errorf("%w; send the text as UTF-8", err)
+	}
+	return err
 }

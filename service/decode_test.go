@@ -2,6 +2,7 @@ package service
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
@@ -32,13 +33,84 @@ func FuzzAnyMalformedBodyGets400(f *testing.F) {
 			ID    int `json:",string"`
 		}
 		status, _, failure := Status(Decode(httptest.NewRequest("POST", "/", strings.NewReader(body)), &device))
-		if utf8.ValidString(body) && json.Unmarshal([]byte(strings.TrimPrefix(body, "\ufeff")), &device) == nil {
-			require.Equal(t, 200, status)
+		lax := json.Unmarshal([]byte(strings.TrimPrefix(body, "\ufeff")), &device)
+		if status == 200 {
+			require.True(t, utf8.ValidString(body))
+			require.NoError(t, lax)
 			return
+		}
+		if lax == nil {
+			require.Regexp(t, "unknown field|duplicate|surrogate|invalid UTF-8", failure.Error)
 		}
 		require.Equal(t, 400, status)
 		require.Equal(t, "no", failure.Changed)
 	})
+}
+
+func decodeBody[T any](body string) (value T, err error) {
+	err = Decode(httptest.NewRequest("POST", "/", strings.NewReader(body)), &value)
+	return value, err
+}
+
+type ownedDevice struct {
+	Owner string
+	Place struct{ Room string }
+	Tags  map[string]string
+}
+
+func TestDecodeNamesTheFieldThatItWouldDrop(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"onwer": "bob"}`:                 `"onwer"`,
+		`{"place": {"rom": "7"}}`:          `"rom"`,
+		`{"owner": "ann", "owner": "bob"}`: `"owner"`,
+		`{"owner": "ann", "Owner": "bob"}`: `"Owner"`,
+		`{"tags": {"a": "1", "a": "2"}}`:   `"a" within "/tags"`,
+		`{"owner": "\ud83d"}`:              `"/owner"`,
+		"{\"owner\": \"caf\xe9\"}":         `"/owner".* as UTF-8`,
+		"{\x00}\x00":                       "as UTF-8",
+	} {
+		_, err := decodeBody[ownedDevice](body)
+		status, failure := replyTo(t, err)
+		require.Equal(t, 400, status, body)
+		require.Equal(t, "no", failure.Changed, body)
+		require.Regexp(t, want, failure.Error)
+	}
+}
+
+func TestDecodeKeepsTheOtherRulesOfUnmarshal(t *testing.T) {
+	type order struct {
+		Owner string
+		Wait  time.Duration
+		Pair  [2]int
+		Bytes [2]byte
+		Data  []byte
+		ID    int `json:",string"`
+		Odd   int `json:"odd,omitEmpty"`
+		Tags  map[string]int
+	}
+	for _, body := range []string{
+		`{"OWNER": "\ud83d\ude00"}`, `{"wait": 5}`, `{"pair": [1]}`, `{"bytes": [1, 2]}`, `{"data": "YW\nI="}`, `{"id": "7"}`, `{"odd": 1}`,
+		`{"tags": {"a": 1, "A": 2}}`, `{"owner": null}`, "null",
+	} {
+		var want order
+		require.NoError(t, json.Unmarshal([]byte(body), &want), body)
+		got, err := decodeBody[order](body)
+		require.NoError(t, err, body)
+		require.Equal(t, want, got)
+	}
+}
+
+func ExampleDecode_webhook() {
+	r := httptest.NewRequest("POST", "/hook", strings.NewReader(`{"order": {"id": 7, "note": "new"}, "attempt": 1}`))
+
+	var event struct{ Order struct{ ID int } }
+	var body json.RawMessage
+	err := Decode(r, &body)
+	if err == nil {
+		err = json.Unmarshal(body, &event) // ignores the other fields
+	}
+	fmt.Println(event.Order.ID, err)
+	// Output: 7 <nil>
 }
 
 func TestAMalformedTimeGets400WithoutDecode(t *testing.T) {

@@ -24,9 +24,6 @@ func serveCounter(ctx context.Context, config *service.Config) error {
 	return service.RunMachine(ctx, config, machine, func(n *node.Node, mux *http.ServeMux) {
 		mux.HandleFunc("POST /count", func(w http.ResponseWriter, r *http.Request) {
 			result, err := n.Apply(r.Context(), addOne) // a retry is applied once
-			if refusal, ok := result.Value.(error); ok {
-				err = refusal
-			}
 			service.Reply(w, result.Value, err)
 		})
 		mux.HandleFunc("GET /count", func(w http.ResponseWriter, r *http.Request) {

@@ -1,0 +1,37 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+type (
+	resultCode int
+	shortfall  struct{ Euros int }
+	soldOut    struct{}
+)
+
+func (c resultCode) Error() string { return fmt.Sprint("code ", int(c)) }
+func (s *shortfall) Error() string { return fmt.Sprint(s.Euros, " euros are missing") }
+func (soldOut) Error() string      { return "sold out" }
+
+func TestAValueThatIsAnErrorIsTheError(t *testing.T) {
+	reply := func(value any, err error) string {
+		w := httptest.NewRecorder()
+		Reply(w, value, err)
+		return fmt.Sprint(w.Code, " ", w.Body)
+	}
+	for _, refusal := range []error{errors.New("no funds"), Error(402, "no funds"), resultCode(7), &shortfall{}, soldOut{}} {
+		require.Equal(t, reply(nil, refusal), reply(refusal, nil))
+		require.Equal(t, reply(nil, raft.ErrBusy), reply(refusal, raft.ErrBusy), "the error of the call comes first")
+	}
+	require.Equal(t, "200 null\n", reply((*shortfall)(nil), nil))
+	require.Equal(t, "200 null\n", reply(nil, nil))
+	require.Equal(t, "200 0\n", reply(resultCode(0), nil))
+}
