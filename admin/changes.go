@@ -239,7 +239,9 @@ func (h *handler) restore(
 		if backup, err = snapshot.HoldExport(backup); err != nil {
 			return nil, badRequest(err)
 		}
-		h.awaitSchemas(ctx)
+		awaitSchemas(ctx, h.node)
+	} else if r.Form.Has("hold") {
+		backup = node.Act(backup)
 	}
 	if err := h.node.Restore(ctx, backup); err != nil {
 		return nil, err

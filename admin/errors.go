@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -46,6 +47,9 @@ var advice = []struct {
 	{node.ErrTooManyGroups, http.StatusInsufficientStorage, "make room, then repeat the request"},
 	{raft.ErrNotElectable, http.StatusConflict, "choose another voter, or see why none responds"},
 
+	{backupfile.ErrNeedsAnswer, http.StatusBadRequest,
+		"add hold=true (raftctl --hold) for a copy, or hold=false if this group replaces the real one. If raftctl " +
+			"is of release 16, upgrade it: that release does not send hold=false"},
 	{raft.ErrBadConfiguration, http.StatusBadRequest, "correct the request"},
 	{raft.ErrTooLarge, http.StatusBadRequest, "make the request smaller, or raise the limit on all members"},
 	{raft.ErrWrongCluster, http.StatusBadRequest, "use a backup of this cluster and group"},

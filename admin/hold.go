@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -22,26 +23,26 @@ func switchOf(r *http.Request, name string) (bool, error) {
 	return value == "true", nil
 }
 
-// awaitSchemas waits up to leaderTime until all members except witnesses have announced which commands they support.
+// awaitSchemas waits up to leaderTime until all members of the groups, except witnesses, have announced which commands they support.
 // Before that, a new group refuses to restore a backup with side effects suspended (hold=true).
-func (h *handler) awaitSchemas(ctx context.Context) {
+func awaitSchemas(ctx context.Context, groups ...*node.Node) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
-	for {
-		c := h.node.Status().Configuration
-		unknown := func(p raft.Peer) bool {
-			return p.Priority != raft.Witness &&
-				!slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool { return slices.Contains(s.Members, p.ID) })
-		}
-		if !slices.ContainsFunc(c.Members(), unknown) {
-			return
-		}
+	for slices.ContainsFunc(groups, lacksSchema) {
 		select {
 		case <-time.After(leaderTime / 100):
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+func lacksSchema(n *node.Node) bool {
+	c := n.Status().Configuration
+	return slices.ContainsFunc(c.Members(), func(p raft.Peer) bool {
+		return p.Priority != raft.Witness &&
+			!slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool { return slices.Contains(s.Members, p.ID) })
+	})
 }
 
 // release resumes the side effects, such as event delivery, that a restore with hold=true has suspended. The response

@@ -177,7 +177,7 @@ func TestANewDirectoryDoesNotServeAGroupWithAPartOfItsBackup(t *testing.T) {
 		}
 		ctx, interrupt := context.WithCancel(r.minute())
 		ended := make(chan error)
-		go func() { ended <- n.Restore(ctx, bytes.NewReader(backup)) }()
+		go func() { ended <- n.Restore(ctx, node.Act(bytes.NewReader(backup))) }()
 		r.eventually("the restore is in the log", func() bool {
 			return r.member("n2", staged.Group).Status().Last > begun+10
 		})

@@ -59,7 +59,7 @@ func (d desk) upload(code int, g adminjson.ClusterGroup, backup []byte) (answer 
 	d.t.Helper()
 	w := httptest.NewRecorder()
 	d.handler.ServeHTTP(w, httptest.NewRequestWithContext(d.minute(), http.MethodPost,
-		"/restore?group="+string(g.Group), bytes.NewReader(backup)))
+		"/restore?hold=false&group="+string(g.Group), bytes.NewReader(backup)))
 	require.Equal(d.t, code, w.Code, w.Body)
 	return w.Body.String()
 }

@@ -63,6 +63,9 @@ func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 // Other groups stay as they are. If a group of the archive does not run on this Host, nothing is
 // changed, and the error wraps [raft.ErrStopped].
 //
+// If typed groups replace those that the archive was taken from, pass the archive through [Act]. For copies, unpack it with tar,
+// and pass each backup through snapshot.HoldExport to [Node.Restore].
+//
 // The archive may be compressed with gzip or bzip2, and may have been unpacked and packed again.
 // Backups that come before its groups.json are kept in a temporary file meanwhile.
 //
@@ -87,7 +90,11 @@ func (h *Host) Restore(ctx context.Context, r io.Reader) error {
 		if err := n.needLeader(ctx); err != nil {
 			return err
 		}
-		err := n.Restore(ctx, b)
+		var backup io.Reader = b
+		if answer, ok := r.(backupfile.Answered); ok {
+			backup = backupfile.Answered{Reader: b, Hold: answer.Hold}
+		}
+		err := n.Restore(ctx, backup)
 		if raft.OutcomeOf(err) != raft.NotAppended {
 			changed.Store(true)
 		}

@@ -35,7 +35,7 @@ func TestAdviceForABackupWithADroppedField(t *testing.T) {
 		later := rafttest.New(t, 1, typed.New[after]().NewMachine).Node("n1")
 		handler, r := admin.Handler(later, admin.WithAuthorize(func(*http.Request) error { return nil })), httptest.NewRecorder()
 
-		handler.ServeHTTP(r, httptest.NewRequestWithContext(t.Context(), "POST", "/restore", &saved))
+		handler.ServeHTTP(r, httptest.NewRequestWithContext(t.Context(), "POST", "/restore?hold=false", &saved))
 
 		require.Equal(t, http.StatusBadRequest, r.Code)
 		require.Contains(t, r.Body.String(), "a newer backup if your program has dropped a field")

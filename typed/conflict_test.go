@@ -291,7 +291,7 @@ func TestDataFromBeforeAnIndexWasDeclaredAgain(t *testing.T) {
 		imported := newCrew(t, 3, 0)
 		imported.machine = byNick.NewMachine
 		for i := range imported.peers {
-			must(node.Import(imported.options(i), bytes.NewReader(backup.Bytes())))
+			must(node.Import(imported.options(i), node.Act(bytes.NewReader(backup.Bytes()))))
 			imported.restart(i)
 		}
 		imported.requireSound()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -102,6 +103,31 @@ func TestImportedGroupIsHeldUntilItsRelease(t *testing.T) {
 	})
 }
 
+func TestABackupActsInAnotherGroupOnlyIfAsked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, production, a := t.Context(), newActingApp(), newActingApp()
+		backup := pendingBackup(t, rafttest.New(t, 1, production.NewMachine, quiet), production)
+		n := imported(t, leaderOf(rafttest.New(t, 1, production.NewMachine, quiet)), held(backup), a.NewMachine())
+		backup = must(io.ReadAll(must(snapshot.RenameExport(bytes.NewReader(backup), "", n.Status().Group))))
+		o := node.Options{ID: "n1", Group: n.Status().Group, Dir: t.TempDir(), Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}}
+
+		_, err := node.Import(o, bytes.NewReader(backup))
+		require.ErrorContains(t, err, "snapshot.HoldExport(backup) for a copy, or node.Act(backup)")
+		require.Empty(t, must(os.ReadDir(o.Dir)))
+		must(node.Import(o, node.Act(bytes.NewReader(backup))))
+
+		err = n.Restore(ctx, bytes.NewReader(backup))
+		require.ErrorContains(t, err, "node.Act(backup)")
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+		time.Sleep(10 * time.Second)
+		require.Empty(t, a.sent.events())
+
+		require.NoError(t, n.Restore(ctx, node.Act(bytes.NewReader(backup))))
+		time.Sleep(10 * time.Second)
+		require.Equal(t, []string{"a", "-a"}, describe(a.sent.events()))
+	})
+}
+
 func TestMembersImportedWithAndWithoutTheHoldRefuseEachOther(t *testing.T) {
 	slow.Test(t)
 	for name, majorityHeld := range map[string]bool{"two are held": true, "one is held": false} {
@@ -118,7 +144,7 @@ func TestMembersImportedWithAndWithoutTheHoldRefuseEachOther(t *testing.T) {
 					}
 					o := node.Options{ID: p.ID, Group: "copy", Dir: t.TempDir(), Peers: peers, Transport: network.Transport(p.Addr),
 						StateMachine: a.NewMachine(), Logger: slog.New(slog.DiscardHandler)}
-					must(node.Import(o, must(snapshot.RenameExport(r, "", o.Group))))
+					must(node.Import(o, node.Act(must(snapshot.RenameExport(r, "", o.Group)))))
 					n := must(node.Start(o))
 					t.Cleanup(func() {
 						require.NoError(t, n.Stop(context.Background()))

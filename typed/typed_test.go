@@ -319,7 +319,7 @@ func TestVerifyAndBackups(t *testing.T) {
 		must(pay.Do(ctx, other, Payment{"mint", "ann", 1}))
 		var backup bytes.Buffer
 		must(other.Backup(ctx, &backup))
-		err := g.Node("n1").Restore(ctx, &backup)
+		err := g.Node("n1").Restore(ctx, node.Act(&backup))
 		require.ErrorIs(t, err, raft.ErrFormat)
 		require.ErrorContains(t, err, `has no field "Balances"`)
 		require.Len(t, must(q.all.Do(ctx, g.Node("n1"), none{})).Claimed, 9)

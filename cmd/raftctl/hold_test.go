@@ -191,6 +191,8 @@ func TestBackupOfAClusterActsOnlyInItsOwnGroups(t *testing.T) {
 		o.requireSent(t, map[string]int{"a": 2})
 		ctl(t, 0, "restore", one, "--from", "shop/a", "-g", "b", "--hold=false", "--yes")
 		o.requireSent(t, map[string]int{"a": 2, "b": 1})
+		ctl(t, 0, "restore", one, "-g", "a", "--replace", "--yes")
+		o.requireSent(t, map[string]int{"a": 3, "b": 1})
 	})
 }
 

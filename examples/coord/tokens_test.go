@@ -27,7 +27,7 @@ func startGroup(t *testing.T, running int, backup []byte) *node.Node {
 		o := node.Options{ID: p.ID, Dir: t.TempDir(), Peers: peers, StateMachine: app.NewMachine(), Version: app.Version(),
 			Transport: network.Transport(p.Addr), Logger: slog.New(slog.DiscardHandler)}
 		if backup != nil {
-			_, err := node.Import(o, bytes.NewReader(backup))
+			_, err := node.Import(o, node.Act(bytes.NewReader(backup)))
 			require.NoError(t, err)
 		}
 		n, err := node.Start(o)

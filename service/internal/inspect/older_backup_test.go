@@ -80,7 +80,8 @@ func TestLogContinuesTheImportedBackup(t *testing.T) {
 				base, err = io.ReadAll(former)
 			}
 			require.NoError(t, err)
-			_, err = node.Import(node.Options{ID: "n1", Cluster: "shops", Dir: dir, Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}}, imported)
+			_, err = node.Import(node.Options{ID: "n1", Cluster: "shops", Dir: dir, Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}},
+				node.Act(imported))
 			require.NoError(t, err)
 			n := start(t, a.App, dir)
 			whileHeld := do(t, n, a.add.Encode("gin"))

@@ -175,7 +175,7 @@ func TestStateOnDiskOutlivesTheLog(t *testing.T) {
 			require.Contains(t, backup.stderr, "the log does not lead to the state on disk")
 
 			o := node.Options{ID: "n1", Cluster: "shops", Dir: t.TempDir(), Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}}
-			_, err := node.Import(o, strings.NewReader(backup.stdout))
+			_, err := node.Import(o, node.Act(strings.NewReader(backup.stdout)))
 			require.NoError(t, err)
 			require.Equal(t, map[string]int{"pot": 1, "tea": 1}, s.inspect("state", o.Dir).stock(t))
 		})
@@ -191,7 +191,7 @@ func TestImportRefusesALeftoverStateOnDisk(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(s.dir, "snapshot")))
 
 	o := node.Options{ID: "n1", Cluster: "shops", Dir: s.dir, Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}}
-	_, err := node.Import(o, bytes.NewReader(backup))
+	_, err := node.Import(o, node.Act(bytes.NewReader(backup)))
 	require.ErrorContains(t, err, "it has a state on disk")
 
 	// A member in memory begins another life of the group. The next start on disk must not continue the old state.

@@ -57,12 +57,12 @@ func TestRecoveredBackupRepeatsNoIndex(t *testing.T) {
 		require.Equal(t, `sell "tea" applied`, a.inspect("log", dir, "--from", moment).commands(t)[0])
 
 		empty := start(t, a.App, t.TempDir())
-		require.NoError(t, empty.Restore(t.Context(), bytes.NewReader(backup)))
+		require.NoError(t, empty.Restore(t.Context(), node.Act(bytes.NewReader(backup))))
 		require.Greater(t, do(t, empty, a.add.Encode("ale")), last)
 
 		imported := func(backup []byte) *node.Node {
 			o := node.Options{ID: "n1", Cluster: "shops", Dir: t.TempDir(), Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}}
-			_, err := node.Import(o, bytes.NewReader(backup))
+			_, err := node.Import(o, node.Act(bytes.NewReader(backup)))
 			require.NoError(t, err)
 			return start(t, a.App, o.Dir)
 		}

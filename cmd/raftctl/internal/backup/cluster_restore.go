@@ -41,7 +41,8 @@ type clusterRestore struct {
 	// directoryHasQuorum is true if the directory group had a quorum when it listed the groups. If not, the list may be
 	// stale, and may miss unfinished restores.
 	directoryHasQuorum bool
-	hold               bool
+	// hold is the result of [Hold.parameters].
+	hold url.Values
 	// replace is true if no backup may be restored into an existing group.
 	replace bool
 }
@@ -49,7 +50,7 @@ type clusterRestore struct {
 func (t *restorer) restoreCluster(
 	ctx context.Context, c *remote.ClusterClient, b *Input, flags restoreFlags,
 ) error {
-	r := &clusterRestore{ClusterClient: c, hold: t.hold.On, replace: flags.replace}
+	r := &clusterRestore{ClusterClient: c, hold: t.hold.parameters(), replace: flags.replace}
 	if err := r.match(ctx, b, t.client.Group(), flags); err != nil {
 		return err
 	}
@@ -239,7 +240,12 @@ func (r *clusterRestore) restore(ctx context.Context, u *upload) error {
 		return err
 	}
 	u.cluster = r.ID
-	if _, err = u.send(ctx, r.ReplicasOf(g), r.hold); err == nil && staged {
+	hold := r.hold
+	if staged && hold == nil {
+		// checkHold has found that the backup is of the group that g replaces.
+		hold = url.Values{"hold": {"false"}}
+	}
+	if _, err = u.send(ctx, r.ReplicasOf(g), hold); err == nil && staged {
 		err = r.confirm(ctx, g)
 	}
 	if err == nil || !staged {

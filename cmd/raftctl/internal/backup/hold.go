@@ -2,8 +2,9 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"net/url"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -11,12 +12,7 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
-	"github.com/jraft-go/jraft/internal/operate/adminjson"
 )
-
-// A typed backup acts: the group that loads it fires its timers and delivers its events. Only the operator knows whether
-// that group replaces the backup's group, or is a copy beside it. So --hold has no default, unless the backup goes back
-// into the group that it was taken from.
 
 const holdChoices = "add --hold for a copy, which then waits for raftctl release; or add --hold=false if " +
 	"this group replaces the real one, and must do that work"
@@ -40,6 +36,14 @@ func HoldFlag(c *cobra.Command, h *Hold) {
 // IsGiven reports whether the command line has --hold or --hold=false.
 func (h *Hold) IsGiven() bool { return h.command.Flags().Changed("hold") }
 
+// parameters returns the operator's answer for POST /restore, or nil if there is none.
+func (h *Hold) parameters() url.Values {
+	if !h.IsGiven() {
+		return nil
+	}
+	return url.Values{"hold": {strconv.FormatBool(h.On)}}
+}
+
 // Observe tells [Hold.Note] of a backup that is to be loaded. Call it before reading the backup. The backups of an archive may
 // be observed concurrently.
 func (h *Hold) Observe(b *backupfile.Backup) {
@@ -57,19 +61,19 @@ func (h *Hold) Note() string {
 }
 
 // HoldRequired returns the refusal to load a typed backup into another group while --hold is not given.
-func HoldRequired() error {
-	return cli.Failed(errors.New("the backup would go into another group than the one it was taken from, which would "+
-		"at once ring its alarms, deliver its events and run its background work"), holdChoices)
-}
+func HoldRequired() error { return cli.Failed(backupfile.ErrNeedsAnswer, holdChoices) }
 
 // checkHold refuses a backup that would act unasked in the target group. Call it before reading the backup.
+//
+// The member makes the same check. But by then raftctl may have restored other groups of an archive, or created groups.
 func (t *restorer) checkHold(ctx context.Context, b *backupfile.Backup, target *remote.Client) error {
 	t.hold.Observe(b)
 	if !t.ownGroupOnly || !b.Acts() {
 		return nil
 	}
-	life, err := target.Life(ctx)
-	if err == nil && (life == "" || life != adminjson.Hex(b.Life)) {
+	text, err := target.Life(ctx)
+	life, _ := strconv.ParseUint(text, 16, 64) // 0 for a group that has none yet
+	if err == nil && b.NeedsAnswer(life) {
 		return HoldRequired()
 	}
 	return err

@@ -122,7 +122,7 @@ func (t *restorer) restoreAll(ctx context.Context, b *Input, except []string, ye
 		return t.output.Planned(plan)
 	}
 	return t.uploadAll(ctx, b, clients, false, func(one *backupfile.Backup) error {
-		_, err := uploadOnce(one).send(ctx, clients[one.Group], t.hold.On)
+		_, err := uploadOnce(one).send(ctx, clients[one.Group], t.hold.parameters())
 		return err
 	})
 }

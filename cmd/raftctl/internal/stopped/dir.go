@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/advice"
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -433,9 +434,6 @@ If the two groups meet, they refuse each other.`,
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),
 				Peers: first, Learners: others}
 			hold.Observe(b.Backup)
-			if b.Acts() && !hold.IsGiven() {
-				return backup.HoldRequired()
-			}
 			export, err := store.RenameExport(b, o.Cluster, o.Group)
 			if err != nil {
 				return cli.Failed(err, "correct --cluster and --group")
@@ -446,6 +444,8 @@ If the two groups meet, they refuse each other.`,
 				} else if err != nil {
 					return backup.Unusable(args[1], err)
 				}
+			} else if hold.IsGiven() {
+				export = node.Act(export)
 			}
 			renamed := ""
 			if o.Cluster != ofCluster || o.Group != ofGroup {
@@ -460,6 +460,9 @@ If the two groups meet, they refuse each other.`,
 				meta, err = node.Import(o, export)
 				return err
 			})
+			if errors.Is(err, backupfile.ErrNeedsAnswer) {
+				return backup.HoldRequired()
+			}
 			if err != nil {
 				return dirFailure(args[0], err)
 			}
