@@ -16,25 +16,33 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func (h *handler) replyProbe(w http.ResponseWriter, err error) {
+// errFailed is all that a probe says of a failure. Probes need no password, and the cause may quote the program's data.
+var errFailed = fmt.Errorf("%w: /status and the log have the cause", raft.ErrFailed)
+
+func replyProbe(w http.ResponseWriter, err error) {
 	if err == nil {
 		reply(w, http.StatusOK, adminjson.Probe{OK: true})
 		return
 	}
-	own := problemsOf(h.node.Status().ID, h.node.Health())
-	reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: err.Error(), Problems: own})
+	if errors.Is(err, raft.ErrFailed) {
+		err = errFailed
+	}
+	reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: err.Error()})
 }
 
 // healthz serves the liveness probe, which fails if the process should be restarted. Having no leader is not a failure:
 // a restart would not help, and could harm the group.
 func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
-	err := h.node.Err()
+	var err error
+	if h.node.Err() != nil {
+		err = errFailed
+	}
 	for _, f := range h.node.Health().Problems {
 		if (f.Kind == verdicts.NoListener || f.Kind == verdicts.Hung) && err == nil {
 			err = errors.New(f.String())
 		}
 	}
-	h.replyProbe(w, err)
+	replyProbe(w, err)
 }
 
 const (
@@ -46,7 +54,7 @@ const (
 )
 
 func (h *handler) readyz(w http.ResponseWriter, r *http.Request) {
-	h.replyProbe(w, h.isReady(r.Context(), r.URL.Query().Get("witness") == "true"))
+	replyProbe(w, h.isReady(r.Context(), r.URL.Query().Get("witness") == "true"))
 }
 
 func (h *handler) serviceReady() error {

@@ -1,17 +1,14 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"runtime/debug"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/callerr"
 )
 
-// panicLogInterval rate-limits the logging of panics in queries, so that a client can't flood the log.
-const panicLogInterval = 10 * time.Second
-
-// maxPanicText is how many characters of a panic's value the caller and the log get.
+// maxPanicText is how many characters of a panic's value the log gets.
 const maxPanicText = 1000
 
 // recoverQuery turns a panic in a query into an error for the caller. It must be deferred. Without it, a query that is
@@ -28,6 +25,6 @@ func (c *Cluster) recoverQuery(call *groupCall, err *error) {
 		c.log.Error("a query has panicked, and its caller gets an error; correct the program",
 			"group", call.group, "query", call.name, "panic", value, "stack", string(debug.Stack()))
 	})
-	*err = call.refuse(callerr.Final(fmt.Errorf("%q panicked on process %s, which logs the stack: %s",
-		call.name, c.hostOpts.ID, value)))
+	*err = call.refuse(callerr.Final(&callerr.Panic{Cause: errors.New(value),
+		Text: fmt.Sprintf("%q panicked on process %s, which logs the stack", call.name, c.hostOpts.ID)}))
 }

@@ -23,6 +23,7 @@ var tallyBelow = typed.Query(tallyApp, "below", func(s *tally, limit int) (int, 
 func requireFinalPanic(t *testing.T, err error) {
 	t.Helper()
 	require.ErrorContains(t, err, "panicked on process")
+	require.NotContains(t, err.Error(), raft.ErrNotLeader.Error(), "the panic's value")
 	require.ErrorIs(t, err, callerr.ErrFinal)
 	require.NotErrorIs(t, err, raft.ErrNotLeader)
 	require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))

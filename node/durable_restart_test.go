@@ -106,7 +106,8 @@ func TestDatabaseCanRefuseAnotherGroup(t *testing.T) {
 		other.change = own.change
 		n := other.start("n1")
 		_, err := n.Read(within(t, time.Minute))
-		require.ErrorContains(t, err, "belongs to another group")
+		require.ErrorIs(t, err, raft.ErrFailed)
+		require.ErrorContains(t, n.Err(), "belongs to another group")
 		require.Len(t, db.all(), 3)
 	})
 }

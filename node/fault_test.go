@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -101,7 +102,12 @@ func (c *cluster) failed(n *node.Node, cause string) {
 	require.Zero(c.t, s.Leader)
 	_, err := n.Apply(within(c.t, time.Second), number(0))
 	refused(c.t, err, raft.ErrFailed, raft.NotAppended)
-	require.ErrorContains(c.t, err, cause)
+	require.ErrorIs(c.t, err, n.Err())
+	if strings.Contains(n.Err().Error(), "panic in ") {
+		require.NotContains(c.t, err.Error(), cause)
+	} else {
+		require.ErrorContains(c.t, err, cause)
+	}
 	_, err = n.Read(within(c.t, time.Second))
 	refused(c.t, err, raft.ErrFailed, raft.NotAppended)
 	_, err = n.Read(within(c.t, time.Second), node.Mode(node.Stale))

@@ -294,7 +294,8 @@ func TestSaverPanics(t *testing.T) {
 			_, err := n.Snapshot(within(t, 10*time.Second))
 			refused(t, err, raft.ErrFailed, raft.NotAppended)
 			if name == "pin" || name == "save" {
-				require.ErrorContains(t, err, "poisoned")
+				require.NotContains(t, err.Error(), "poisoned")
+				require.ErrorContains(t, n.Err(), "poisoned")
 			}
 			c.stop("n1")
 			if name == "save" || name == "exit" {

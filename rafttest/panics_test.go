@@ -85,7 +85,7 @@ func TestAGroupSurvivesAndReportsAPanicOnTrial(t *testing.T) {
 		"Do": func(g *rafttest.Group) {
 			n := g.Node(g.Leader())
 			_, err := sell.Do(context.Background(), n, []int{1, -1})
-			assert.ErrorContains(t, err, "no such seat")
+			assert.ErrorContains(t, err, "would panic")
 			_, err = sell.Do(context.Background(), n, []int{1, 1})
 			assert.ErrorIs(t, err, typed.ErrRefused)
 			sold, err := sell.Do(context.Background(), n, []int{1, 2})

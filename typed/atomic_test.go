@@ -117,7 +117,7 @@ func requireWouldPanic(t *testing.T, err error) {
 	t.Helper()
 	requireFails(t, err, callerr.ErrFinal, raft.NotAppended)
 	require.ErrorContains(t, err, `"hold" would panic`)
-	require.ErrorContains(t, err, "nil pointer dereference")
+	require.ErrorContains(t, panicIn(err), "nil pointer dereference")
 }
 
 func TestAtomicCommandThatFailsChangesNothing(t *testing.T) {
@@ -362,8 +362,8 @@ func TestCommittedPanicNamesItsEntryCommandAndArgument(t *testing.T) {
 
 		_, err := h.hold.Do(ctx, g.Node("n1"), hallHold{User: "secret" + strings.Repeat("\n", 5000), Seats: []string{"b"}})
 
-		require.ErrorContains(t, err, want)
-		require.NotContains(t, err.Error(), "secret", "other callers get this text too")
+		require.ErrorContains(t, panicIn(err), want)
+		require.NotRegexp(t, "secret|nil pointer", err.Error(), "other callers get this text too")
 		for range 2 { // after the restart, the entry is the last one of a batch
 			n := g.Node("n1")
 			<-n.Done()

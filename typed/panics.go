@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -17,14 +18,12 @@ type trialPanic struct {
 	// value is the panic's value as quoted text, shortened if it is long.
 	value string
 	stack []byte
+	// isPublic is true if the library has made the value, and has put no data into it.
+	isPublic bool
 }
 
 // Error implements error.
 func (p *trialPanic) Error() string { return p.value }
-
-// panicLogInterval is the minimum time between two logged stack traces of the same command. Without it, a client could
-// flood the process's log output by repeating a command that panics.
-const panicLogInterval = 10 * time.Second
 
 // panicLog limits the rate at which the panics of one command are logged.
 type panicLog struct {
@@ -37,7 +36,7 @@ type panicLog struct {
 func (l *panicLog) admit(now time.Time) (unlogged int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.loggedAt).Abs() < panicLogInterval {
+	if now.Sub(l.loggedAt).Abs() < callerr.PanicLogInterval {
 		l.unlogged++
 		return 0, false
 	}

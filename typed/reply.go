@@ -122,7 +122,8 @@ func decodeReply(op operation, m *method, results wire.Coder, reply []byte, resu
 	case wire.ReplyNeedsExpiry:
 		return op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
 	case wire.ReplyPanicked:
-		return op.fail(m, raft.NotAppended, "%w", callerr.KeyUnused(fmt.Errorf("it would panic, so it was refused: %s", rest)))
+		panicked := &callerr.Panic{Text: "it would panic, so it was refused, and the leader logs the stack", Cause: errors.New(string(rest))}
+		return op.fail(m, raft.NotAppended, "%w", callerr.KeyUnused(panicked))
 	case wire.ReplyEarly:
 		return op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}

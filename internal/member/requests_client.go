@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -185,6 +186,7 @@ func (c *AdminClient) Replied(now time.Duration, attempt uint64, reply []byte, e
 	switch {
 	case err == nil:
 		r, err = DecodeAdminReply(reply)
+		r.Err = callerr.FromPeer(r.Err)
 	case errors.Is(err, raft.ErrTooLarge), errors.Is(err, raft.ErrWrongCluster):
 		r, err = AdminReply{Err: err}, nil
 	case errors.Is(err, transport.ErrNoMember), errors.Is(err, raft.ErrBusy): // the request was not accepted

@@ -318,3 +318,10 @@ func TestRemovedMemberGivesUp(t *testing.T) {
 	require.ErrorIs(t, s.client.Reply().Err, raft.ErrRemoved)
 	require.True(t, s.client.Reply().Unknown)
 }
+
+func TestAPanicOfALeaderOfRelease16LosesItsText(t *testing.T) {
+	failed := fmt.Errorf("%w: panic in the state machine at index 7: secret", raft.ErrFailed)
+	r := newSender(t, AdminRequest{Op: OpTransfer}).play(script{{leader: "a", reply: AdminReply{Err: failed}}})
+	require.ErrorContains(t, r.Err, "has panicked")
+	require.NotContains(t, r.Err.Error(), "secret")
+}

@@ -147,7 +147,7 @@ func (e *Endpoint) callSelf(
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(e.ctx, cancel)()
-	reply, err := s.serve(ctx, self.ID, bytes.Clone(body))
+	reply, err := e.callHandler(ctx, s, self.ID, bytes.Clone(body))
 	if err != nil {
 		return nil, e.errors.decode(e.errors.encode(err)) // return the same error as a remote call would
 	}

@@ -12,13 +12,18 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -70,12 +75,17 @@ type Options struct {
 	// Roster lets the endpoint relay requests through a third process when a direct link is down. Nil disables
 	// relaying.
 	Roster Roster
+	// Logger gets the panics of handlers. The default is slog.Default().
+	Logger *slog.Logger
 }
 
 // Endpoint sends and serves the requests of one process. Its methods may be called concurrently.
 type Endpoint struct {
 	opts   Options
 	errors errorCodec
+	// panicLog limits how often a handler's panic is logged.
+	panicLog rate.Sometimes
+
 	began  time.Time
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -102,11 +112,12 @@ func New(o Options) (*Endpoint, error) {
 	if o.Patience <= 0 {
 		o.Patience = time.Second
 	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	e := &Endpoint{
 		opts: o, errors: newErrorCodec(o.Errors), lastID: rand.Uint64(),
 		services: map[string]*service{}, links: map[raft.Peer]*link{},
 		calls: map[uint64]*call{}, requests: map[requestKey]*request{},
-		began: time.Now(), stamps: newStamps(rand.Uint64()),
+		began: time.Now(), stamps: newStamps(rand.Uint64()), panicLog: rate.Sometimes{Interval: callerr.PanicLogInterval},
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	member := transport.Member{Cluster: o.Cluster, Group: Group, ID: o.ID}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -75,7 +76,7 @@ func (c errorCodec) encode(err error) []byte {
 func (c errorCodec) decode(b []byte) error {
 	r := Fields{Rest: b}
 	cause := &remoteError{}
-	e := &raft.Error{Err: cause}
+	e := &raft.Error{}
 	shape := r.Byte()
 	if shape != shapePlain {
 		if o := raft.Outcome(r.Byte()); o <= raft.Committed {
@@ -90,15 +91,16 @@ func (c errorCodec) decode(b []byte) error {
 			cause.wrapped = append(cause.wrapped, sentinel)
 		}
 	}
+	e.Err = callerr.FromPeer(cause)
 	switch {
 	case r.Err() != nil:
 		return r.Err()
 	case shape == shapePlain:
-		return cause
+		return e.Err
 	case shape == shapeRaft:
 		return e
 	}
-	return &remoteError{cause.text, []error{e}}
+	return &remoteError{e.Err.Error(), []error{e}}
 }
 
 // remoteError is an error of another process.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -45,7 +46,7 @@ func start(t testing.TB, tr transport.Transport, id raft.PeerID, patience time.D
 }
 
 func startWith(t testing.TB, tr transport.Transport, id raft.PeerID, patience time.Duration, r Roster) *process {
-	e, err := New(Options{Transport: tr, Cluster: "c", ID: id, Patience: patience, Roster: r,
+	e, err := New(Options{Transport: tr, Cluster: "c", ID: id, Patience: patience, Roster: r, Logger: slog.New(slog.DiscardHandler),
 		Errors: map[string]error{"own": errOwn}})
 	require.NoError(t, err)
 	p := &process{Endpoint: e, peer: raft.Peer{ID: id, Addr: tr.Addr()}}
@@ -228,8 +229,30 @@ func TestErrorsKeepTheirIdentity(t *testing.T) {
 				require.Equal(t, errors.Is(want, sentinel), errors.Is(got, sentinel))
 			}
 		}
-		require.ErrorContains(t, <-a.beginCall(t.Context(), b, "fail"), `service "fail" panicked`)
+		err := <-a.beginCall(t.Context(), b, "fail")
+		require.ErrorContains(t, err, `service "fail" panicked`)
+		require.NotContains(t, err.Error(), "index out of range")
 	})
+}
+
+func TestAPanicOfRelease16LosesItsText(t *testing.T) {
+	codec := newErrorCodec(nil)
+	for _, text := range []string{
+		`"pay" would panic, so it was refused, and member n1 logs the stack: "secret"`,
+		`"sum" panicked on process n1, which logs the stack: secret`,
+		`service "group" panicked: secret`,
+		"panic in the state machine at index 7: secret",
+	} {
+		plain := fmt.Errorf("%w: %s", raft.ErrFailed, text)
+		call := &raft.Error{Op: "apply", Outcome: raft.NotAppended, Err: plain}
+		for _, sent := range []error{plain, call, fmt.Errorf("wrapped: %w", call)} {
+			got := codec.decode(codec.encode(sent))
+			require.ErrorContains(t, got, "has panicked")
+			require.NotContains(t, got.Error(), "secret")
+			require.ErrorIs(t, got, raft.ErrFailed)
+			require.Equal(t, raft.OutcomeOf(sent), raft.OutcomeOf(got))
+		}
+	}
 }
 
 func TestRefusals(t *testing.T) {

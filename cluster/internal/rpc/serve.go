@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -75,13 +77,18 @@ func (s *service) busy() error {
 		s.name, s.requests, s.bytes)
 }
 
-// serve calls the handler. It recovers from panics, so that a remote request can't crash this process.
-func (s *service) serve(
-	ctx context.Context, from raft.PeerID, body []byte,
+// callHandler serves a request. It recovers from panics, so that a remote request can't crash this process.
+func (e *Endpoint) callHandler(
+	ctx context.Context, s *service, from raft.PeerID, body []byte,
 ) (reply []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			reply, err = nil, fmt.Errorf("service %q panicked: %v", s.name, p)
+			e.panicLog.Do(func() {
+				e.opts.Logger.Error("cluster: a request has panicked, and its caller gets an error",
+					"service", s.name, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			})
+			reply, err = nil, &callerr.Panic{Cause: fmt.Errorf("%v", p),
+				Text: fmt.Sprintf("service %q panicked on process %s, which logs the stack", s.name, e.opts.ID)}
 		}
 	}()
 	reply, err = s.Serve(ctx, from, body)
@@ -153,7 +160,7 @@ func (e *Endpoint) takeProbe(key requestKey) bool {
 
 func (e *Endpoint) answer(ctx context.Context, r *request) {
 	s, kind := r.service, byte(kindReply)
-	reply, err := s.serve(ctx, r.from.ID, r.body)
+	reply, err := e.callHandler(ctx, s, r.from.ID, r.body)
 	if err != nil {
 		kind, reply = kindFailure, e.errors.encode(err)
 	}

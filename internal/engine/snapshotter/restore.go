@@ -73,7 +73,7 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	if outcome, err = b.run(ctx, restore); err != nil {
 		s.abandon(restore.Pending())
 		log.Warn("raft: restoring a backup failed", "outcome", outcome.String(), "error", err)
-		return outcome, err
+		return outcome, apply.ForCaller(err)
 	}
 	log.Info("raft: restored a backup")
 	return raft.Committed, nil

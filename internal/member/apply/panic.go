@@ -7,10 +7,13 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/raft"
 )
 
-// Panic is the error for a panic that was recovered. Its text is short, because callers get it; the
-// stack is for the log.
+// Panic is the error for a panic that was recovered. Its text has the panic's value, and is for the log and node.Node.Err.
+// Pass it through [ForCaller] before a call returns it.
 type Panic struct {
 	Where string // what was running, for instance "the state machine at index 7"
 	Cause error
@@ -50,6 +53,17 @@ func (p *Panic) Error() string {
 
 // Unwrap returns the panic's value as an error.
 func (p *Panic) Unwrap() error { return p.Cause }
+
+// ForCaller returns err, or a [callerr.Panic] if err wraps a [Panic].
+func ForCaller(err error) error {
+	if p, ok := errors.AsType[*Panic](err); ok {
+		return &callerr.Panic{Text: p.Where + " has panicked, and the member's log has the cause", Cause: err}
+	}
+	return err
+}
+
+// Failed returns the error for calls to a member that has failed with fault.
+func Failed(fault error) error { return fmt.Errorf("%w: %w", raft.ErrFailed, ForCaller(fault)) }
 
 // locatePanic returns the error for a panic of the state machine. The error names the entry, or else the batch, that
 // caused the panic. Call it from the deferred function that recovers the panic, so that it can capture the stack.

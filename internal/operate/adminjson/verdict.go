@@ -30,9 +30,8 @@ func (f Finding) String() string {
 
 // Probe is the answer of /healthz and /readyz.
 type Probe struct {
-	OK       bool     `json:"ok"`
-	Error    string   `json:"error,omitempty"`
-	Problems []string `json:"problems,omitempty"`
+	OK    bool   `json:"ok"`
+	Error string `json:"error,omitempty"`
 }
 
 // Failure is the answer to a request that has failed.

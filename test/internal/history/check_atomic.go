@@ -127,7 +127,7 @@ func (r *run) spoil(name raft.GroupID, m *machine, s Spoiler, key bool) {
 		r.Counts["commands that lost a race"]++
 	case errors.Is(err, typed.ErrRefused):
 		r.Counts["commands that failed halfway"]++
-	case s.Panics && strings.Contains(err.Error(), ErrSpoiled.Error()):
+	case s.Panics && strings.Contains(err.Error(), "would panic"):
 		r.Counts["commands that would panic"]++
 	}
 }

@@ -179,7 +179,7 @@ func (r *storageRun) checkError(what string, o Order, err error) *step {
 	case refused >= 0:
 		r.Counts["refused orders"]++
 		return runs[refused]
-	case o.Ending == panics && strings.Contains(err.Error(), orderPanic):
+	case o.Ending == panics && strings.Contains(err.Error(), "would panic"):
 		r.Counts["orders that would panic"]++
 	case errors.Is(err, typed.ErrDuplicate) && slices.ContainsFunc(runs, hasDuplicate):
 		r.Counts["refused duplicates"]++

@@ -26,8 +26,8 @@ const (
 	// ReplyEarly means that the group has not yet been upgraded to the application version that the command needs; see
 	// typed.Since. The rest of the reply is a message.
 	ReplyEarly = 5
-	// ReplyPanicked means that the command panicked on trial. The panic's value follows as
-	// text.
+	// ReplyPanicked means that the command panicked on trial. A text for operators follows, in which release 16 has the
+	// panic's value.
 	ReplyPanicked = 6
 
 	// ReplyExpired means that the idempotency key has expired. The entry's time follows, in Unix milliseconds.
