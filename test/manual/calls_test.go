@@ -84,9 +84,7 @@ func TestSession(t *testing.T) {
 		require.NoError(g, err)
 		ctx, n, command, sessionID, number := g.ctx, g.follower(), addOne, session.ID(), uint64(1)
 		for range 2 {
-			// readme:begin
 			result, err := n.Apply(ctx, command, node.Once(sessionID, number))
-			// readme:end
 			require.NoError(g, err)
 			require.EqualValues(g, 2, result.Value)
 		}
@@ -132,25 +130,21 @@ func TestCheaperReads(t *testing.T) {
 		ctx, n, result := g.ctx, g.follower(), g.increment()
 		machine := n.StateMachine().(*counter)
 		time.Sleep(2 * time.Second) // the write is now older than the bound of the first read
-		// readme:begin
 		// This read may miss the writes of the last second.
 		recent, err1 := node.Query(ctx, n, machine.Value, node.MaxStale(time.Second))
 
 		// This read sees the write that gave result, and needs no leader.
 		own, err2 := node.Query(ctx, n, machine.Value, node.Mode(node.Stale), node.AtLeast(result.Index))
-		// readme:end
 		require.NoError(g, errors.Join(err1, err2))
 		require.Equal(g, []int64{1, 1}, []int64{recent, own})
 	})
 }
 
 func catchUp(ctx context.Context, n *node.Node) error {
-	// readme:begin
 	if _, err := n.Read(ctx); err != nil {
 		return err
 	}
 	// The state machine now has every write that was acknowledged before the call.
-	// readme:end
 	return nil
 }
 
