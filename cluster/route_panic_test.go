@@ -56,6 +56,19 @@ func TestAQueryThatPanicsIsAFinalErrorOnEveryProcess(t *testing.T) {
 	})
 }
 
+var tallyAudit = typed.Command(tallyApp, "audit", func(*tally, raft.Entry, int) (int, error) { panic("a secret") })
+
+func TestNoProcessTellsTheValueOfACommandsPanic(t *testing.T) {
+	slow.Test(t)
+	withRoutes(t, func(t *testing.T, r *routes) {
+		for _, c := range []*Cluster{r.leader, r.follower, r.outsider} {
+			_, err := tallyAudit.Do(r.minute(), c.Group("acme"), 0)
+			require.ErrorContains(t, err, `"audit" would panic`)
+			require.NotContains(t, err.Error(), "a secret")
+		}
+	})
+}
+
 func TestNoOtherReplicaIsTriedAfterAFinalError(t *testing.T) {
 	require.True(t, mayMoveOn(raft.ErrNotLeader))
 	require.False(t, mayMoveOn(callerr.Final(raft.ErrNotLeader)))

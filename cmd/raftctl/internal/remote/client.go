@@ -126,6 +126,7 @@ func (c *Client) connect() error {
 	// Remove line breaks from the header. Users may encode credentials with GNU base64, which wraps its output.
 	c.header = strings.NewReplacer("\r", "", "\n", "").Replace(
 		cmp.Or(c.header, cli.Getenv(HeaderVariable)))
+	c.ca = cmp.Or(c.ca, cli.Getenv(caVariable))
 	if err := c.parseAddrs(); err != nil {
 		return err
 	}
@@ -140,8 +141,8 @@ func (c *Client) connect() error {
 	transport.DialContext = Dial
 	transport.MaxIdleConnsPerHost = idleConnections
 	transport.ExpectContinueTimeout = AnswerTime
-	if file := cmp.Or(c.ca, cli.Getenv(caVariable)); file != "" {
-		authorities, err := cli.CertificatesIn(file)
+	if c.ca != "" {
+		authorities, err := cli.CertificatesIn(c.ca)
 		if err != nil {
 			return cli.Failed(err, "correct --ca or "+caVariable)
 		}
@@ -177,9 +178,10 @@ func (c *Client) parseAddrs() error {
 		}
 		user := u.User
 		u.User = nil
-		// Any header may be a password.
-		if hasPassword := user != nil || c.header != ""; hasPassword && !hasScheme && !address.IsLoopback(u.Hostname()) {
-			return cli.Failed(fmt.Errorf("address %d has no scheme, so the password might cross the network in plain text", i+1),
+		// Any header may be a password. An operator who names a CA expects TLS also on loopback, which may be a tunnel's end.
+		hasPassword, needsTLS := user != nil || c.header != "", c.ca != "" || !address.IsLoopback(u.Hostname())
+		if hasPassword && needsTLS && !hasScheme {
+			return cli.Failed(fmt.Errorf("address %d has no scheme, so the password would be sent in plain text", i+1),
 				fmt.Sprintf("write https://%s%s if the service has TLS, or %s to allow plain text", u.Host, u.Path, u))
 		}
 		c.addrs[i], c.users[u.String()] = u.String(), user

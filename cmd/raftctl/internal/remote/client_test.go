@@ -24,6 +24,7 @@ func TestAdviceForARefusedCertificate(t *testing.T) {
 
 func TestAPasswordCrossesTheNetworkInPlainTextOnlyIfAsked(t *testing.T) {
 	t.Setenv(HeaderVariable, "")
+	t.Setenv(caVariable, "")
 	const header = "Authorization: Bearer horse"
 	for _, test := range []struct{ addr, header, want string }{
 		{"n1:8080/raft", "", "http://n1:8080/raft"},
@@ -46,6 +47,8 @@ func TestAPasswordCrossesTheNetworkInPlainTextOnlyIfAsked(t *testing.T) {
 		require.Regexp(t, "https://n1:8080/raft .* http://n1:8080/raft ", failure.Next)
 		require.NotContains(t, failure.Text+failure.Next, "horse")
 	}
+	withCA := &Client{addrs: []string{"localhost:8080/raft"}, header: header, ca: "ca.crt"}
+	require.ErrorContains(t, withCA.connect(), "has no scheme")
 }
 
 func TestVariablesMayHaveQuotesAndACarriageReturn(t *testing.T) {
