@@ -25,7 +25,7 @@ const maxAddrBytes = 256
 
 // MaxMembers is the limit of voters plus learners of a group. A configuration is one entry, which
 // has to fit into one message. So the IDs and addresses may also take at most 63.5 KiB; see
-// https://github.com/jraft-go/jraft/blob/main/docs/LIMITS.md.
+// https://github.com/jraft-go/jraft/blob/main/docs/GUARANTEES.md#sizes-and-counts.
 const MaxMembers = 1000
 
 // Peer is a member of a group, or one that is to become a member.

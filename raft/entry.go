@@ -37,7 +37,7 @@ type Entry struct {
 	//
 	// The state machine sees the maximum of the times up to this entry. That value never decreases, and is the same on
 	// every member. If clocks were ahead and are set back, Time does not jump back, but advances 10% slower until the
-	// clocks catch up.
+	// clocks catch up. Several commands can have the same time, so use Index to order or identify them.
 	Time time.Time
 	Data []byte
 }

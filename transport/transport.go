@@ -22,6 +22,9 @@ import (
 //
 // Members trust the From field of messages and requests. On an untrusted network, the transport must authenticate the
 // sender, and drop anything whose From does not match.
+//
+// A member refuses a new address that is malformed, or that two members would have. Addresses that are already stored always
+// load. A transport can replace the check of a single address with a method CheckAddr(addr string) error.
 type Transport interface {
 	// Register makes h the receiver of everything that is sent to a member of this process. It fails if the group is
 	// already registered, if the member belongs to a different cluster than earlier members ([raft.ErrWrongCluster]),

@@ -15,7 +15,7 @@ func (h *History) bounds(s *step) {
 	largest := CommandHead + h.valueBytes + 1024
 	h.Check(a.PendingReads <= o.MaxPendingReads, "I31 bounds",
 		"m%d has %d pending reads, the limit is %d", s.m.Index, a.PendingReads, o.MaxPendingReads)
-	// docs/LIMITS.md gives the accepted commands and the waiting ones a limit each.
+	// docs/GUARANTEES.md gives the accepted commands and the waiting ones a limit each.
 	accepted := a.PendingBytes - a.WaitingBytes
 	h.Check(accepted >= 0 && accepted <= o.MaxPendingBytes+int64(largest), "I31 bounds",
 		"m%d has %d bytes of accepted commands, the limit is %d", s.m.Index, accepted, o.MaxPendingBytes)
