@@ -156,7 +156,8 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 	f.Var(duration.Flag(&a.DeadAfter, cmp.Or(a.DeadAfter, 10*time.Minute)), "dead-after",
 		"`time` after which a silent member is replaced; 0 disables replacement")
 	f.Var(duration.Flag(&n.ElectionTimeout, cmp.Or(n.ElectionTimeout, time.Second)), "election-timeout",
-		"`time` after which followers start an election if the leader is silent")
+		"`time` after which a leader that hears no majority steps down; "+
+			"followers replace a silent leader after three tenths of that time, or after 300ms if that is longer")
 	f.BoolVar(&n.FollowerCommit, "follower-commit", n.FollowerCommit,
 		"among three voters, a write on a follower takes one round trip, but reads may wait for a disk")
 	f.BoolVar(&n.KeepSlowLeader, "keep-slow-leader", n.KeepSlowLeader,

@@ -271,7 +271,7 @@ func (d *directory) String() string {
 			raft.LogID(d.Last))
 		line("members", "%s", d.Members)
 		if d.givenUp() {
-			line("stopped", "the group was recovered without this member; see docs/RUNBOOK.md")
+			line("stopped", "the group was recovered without this member; see docs/RUNBOOK.md#a-lost-majority-has-started-again")
 		}
 	}
 	for _, s := range d.Snapshots {
