@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -67,6 +68,8 @@ type series struct {
 	parts []part
 	// commands is a reusable buffer for the entries that are passed to the state machine.
 	commands []raft.Entry
+	// lent is a reusable buffer for [Applier.lend].
+	lent []raft.Entry
 }
 
 // part describes one client session entry within a batch of entries that is being applied.
@@ -81,7 +84,8 @@ type part struct {
 func (s *series) reset() {
 	clear(s.parts)
 	clear(s.commands)
-	s.parts, s.commands = s.parts[:0], s.commands[:0]
+	clear(s.lent)
+	s.parts, s.commands, s.lent = s.parts[:0], s.commands[:0], s.lent[:0]
 }
 
 // admit adds a client session entry to the next batch for ApplyBatch. It returns false if the entry can't be decoded,
@@ -123,6 +127,15 @@ func (s *series) take(entries []raft.Entry) []raft.Entry {
 		s.commands = append(s.commands, e)
 	}
 	return s.commands
+}
+
+// lend returns the entries for fsm.Batch. A state machine of the program's own may sort or filter them, so it gets a copy.
+func (a *Applier) lend(commands []raft.Entry) []raft.Entry {
+	if _, isTyped := a.machine.(bridge.Machine); isTyped {
+		return commands
+	}
+	a.series.lent = append(a.series.lent, commands...)
+	return a.series.lent
 }
 
 // finishSeries notifies the waiters of a batch in which some commands belong to sessions.
