@@ -84,7 +84,12 @@ func (a *folderApp) sender(ctx context.Context, n *node.Node, way, file int) fun
 	return func() error {
 		done := make(chan error, 1)
 		n.Submit(cmd, func(r node.Result, err error) { done <- resultOf(r, err) })
-		return <-done
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
@@ -108,6 +113,8 @@ func TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace(t *testing.T
 				}
 				return nil
 			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
 			var all sync.WaitGroup
 			var refused atomic.Int32
 			var files []int
@@ -118,7 +125,7 @@ func TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace(t *testing.T
 				failures := []int64{0, 1, 1000}[r.IntN(3)]
 				q.failures.Store(failures)
 				files = append(files, file)
-				send := apps[via].sender(t.Context(), g.nodes[via], way, file)
+				send := apps[via].sender(ctx, g.nodes[via], way, file)
 				all.Go(func() {
 					<-begin
 					time.Sleep(delay)
@@ -142,7 +149,7 @@ func TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace(t *testing.T
 
 			require.Positive(t, refused.Load())
 			for i, app := range apps {
-				stored, err := app.list.Do(t.Context(), g.nodes[i], none{})
+				stored, err := app.list.Do(ctx, g.nodes[i], none{})
 				require.NoError(t, err)
 				require.Equal(t, files, stored)
 			}
