@@ -25,8 +25,9 @@ import (
 
 // StateMachine is the application's state. Every member has one, and applies the same entries to it
 // in the same order. So that all of them arrive at the same state, Apply must depend only on the
-// state and the entry: not on clocks, random numbers, or the iteration order of maps. To expire or
-// date something, use the entry's Time instead of a clock.
+// state and the entry: not on clocks, random numbers, the iteration order of maps, or the bytes of
+// encoding/gob, which differ between processes. To expire or date something, use the entry's Time
+// instead of a clock.
 //
 // Give node.Start a new, empty state machine, also after a restart, unless it is [Durable]. The member
 // rebuilds the state: it calls Restore with its newest snapshot, if there is one, and then Apply
@@ -45,7 +46,8 @@ type StateMachine interface {
 	//
 	// Never return an error of the local machine, such as that of a disk, because the other members apply the command.
 	// Panic instead, or implement [BatchApplier]. The member fails if it recognizes such a result: one that wraps
-	// [raft.ErrDiskFull], or an error of package os for a full or broken disk, such as an fs.PathError with ENOSPC or EIO.
+	// [raft.ErrDiskFull], or an error of package os for a full, broken or read-only disk, too many open files or no memory,
+	// such as an fs.PathError with ENOSPC or EMFILE.
 	Apply(e raft.Entry) any
 	// Snapshot captures the current state, so that the Saver can write it while later entries are applied. It should
 	// return quickly, because nothing is applied in the meantime: cloning a map with a million keys takes 100 ms, and
@@ -173,8 +175,12 @@ type Digester interface {
 	// Digest captures the current state as Snapshot does, and is called under the same rules. The member hashes what
 	// the Saver writes, and stores nothing. Equal states must give equal bytes on all members of one
 	// node.Options.Version: write maps in sorted order, and leave out local details, such as the layout of a
-	// database. If snapshots are written that way, return Snapshot(). Several Savers may be in use at once. After an
-	// error this member is left out of the comparison.
+	// database. Don't use encoding/gob, whose bytes differ between processes even for a state without maps. Other
+	// encoders may change with the version of Go, so it is safest to write the fields yourself.
+	//
+	// For each comparison, the member calls Digest twice on the same state, and up to 100 times if that takes only
+	// milliseconds. Several Savers may be in use at once. If their bytes differ, or after an error, this member is left
+	// out of the comparison.
 	Digest() (Saver, error)
 }
 
