@@ -159,10 +159,8 @@ func TestIfIndex(t *testing.T) {
 	onGroup(t, 3, func(g *group) {
 		ctx, n := g.ctx, g.leader()
 		g.await(func() bool { return n.Health().OK() })
-		// readme:begin
 		seen := n.Status().Configuration // it has Voters and Learners
 		_, err := n.ChangePeers(ctx, node.Remove("n3"), node.IfIndex(seen.Index))
-		// readme:end
 		require.NoError(g, err)
 		g.count("n1")
 		_, err = g.nodes["n1"].ChangePeers(ctx, node.Remove("n2"), node.IfIndex(seen.Index))

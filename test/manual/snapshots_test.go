@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// This file has the code of docs/library/SNAPSHOTS.md.
+// This file has the code for snapshots and backups of docs/library/STATE_MACHINE.md and docs/library/EMBEDDING.md.
 
 func TestSnapshotPolicy(t *testing.T) {
 	onGroup(t, 1, func(g *group) {
@@ -35,18 +35,14 @@ func TestSnapshotPolicy(t *testing.T) {
 func TestSnapshot(t *testing.T) {
 	onGroup(t, 1, func(g *group) {
 		ctx, n, result := g.ctx, g.leader(), g.increment()
-		// readme:begin
 		meta, err := n.Snapshot(ctx) // meta.Last.Index is the last entry that it covers
-		// readme:end
 		require.NoError(g, err)
 		require.GreaterOrEqual(g, meta.Last.Index, result.Index)
 	})
 }
 
 func backUp(ctx context.Context, n *node.Node, file io.Writer) error {
-	// readme:begin
 	_, err := n.Backup(ctx, file)
-	// readme:end
 	return err
 }
 
@@ -56,9 +52,7 @@ func TestBackUpAndRestore(t *testing.T) {
 		g.increment()
 		require.NoError(g, backUp(ctx, n, file))
 		g.increment()
-		// readme:begin
 		err := n.Restore(ctx, file)
-		// readme:end
 		require.NoError(g, err)
 		require.EqualValues(g, 1, g.count("n1"))
 	})
