@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/core/metadata"
 	"github.com/jraft-go/jraft/internal/core/roster"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
@@ -18,6 +19,7 @@ import (
 // Options are the settings of one member. All durations and limits must be positive.
 type Options struct {
 	roster.Identity
+	metadata.Settings
 
 	// A follower that loses its leader campaigns after one to two times ElectionTimeout.
 	ElectionTimeout   time.Duration
@@ -36,26 +38,6 @@ type Options struct {
 	// saved to disk, or zero.
 	Checkpoint WitnessCheckpoint
 
-	// Version is the version of the state machine; see package metadata.
-	Version uint32
-	// LeastVersion is a version that every member is known to support without having reported it. It is at most Version.
-	LeastVersion uint32
-	// Labels are key-value pairs that describe this member. The caller must validate them, and must not modify the map
-	// afterwards.
-	Labels map[string]string
-	// VerifyInterval is the time between comparisons of the members' states. If it is 0, they are compared only on
-	// request.
-	VerifyInterval time.Duration
-	// Schema, if set, describes the commands that the state machine can decode; see member_metadata.go.
-	Schema string
-	// ShortSchema is reported in place of a Schema that is too large for the configuration.
-	ShortSchema string
-	// CheckProgram, if set, returns an error if the state machine must apply no entries while conf is the newest
-	// configuration; see program_conflict.go. It must be pure.
-	CheckProgram func(conf *raft.Configuration) error
-	// CheckCommand returns an error if a state machine with the given Options.Schema could not apply cmd at the given
-	// version. It must be pure, and is set together with Schema.
-	CheckCommand func(cmd []byte, schema string, version uint32) error
 	// Tries reports whether a state machine with the given Options.Schema tries each command while its member leads; see
 	// trials.go. It must be pure. Nil means that none does.
 	Tries func(schema string) bool

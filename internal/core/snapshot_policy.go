@@ -1,6 +1,9 @@
 package core
 
-import "github.com/jraft-go/jraft/raft"
+import (
+	"github.com/jraft-go/jraft/internal/core/metadata"
+	"github.com/jraft-go/jraft/raft"
+)
 
 // This file tells a Replicator which snapshots its follower may get. In the paper, a follower gets the newest snapshot
 // if and only if it needs compacted entries. These methods of [asLeader] let the extensions change that rule.
@@ -22,7 +25,7 @@ func (l asLeader) SendsSnapshotFirst(id raft.PeerID) bool {
 	c := l.c
 	meant, _ := c.intended(id)
 	isFull := !isWitness(meant) && !c.isOutgoingWitness(id)
-	canSupply := !c.stateless() && c.firstToOffer() != noSnapshot
+	canSupply := !c.stateless() && c.firstToOffer() != metadata.NoSnapshot
 	return c.o.SnapshotFirst && isFull && canSupply
 }
 

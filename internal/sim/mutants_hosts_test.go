@@ -19,15 +19,15 @@ var hostScripted = []mutant{
 		{"over := limit > 0 &&", "over := false && limit > 0 &&"}}},
 	{"on a host, a version rises although a member withholds it", "internal/message/report.go",
 		[][2]string{{" - min(r.Withheld, r.Version)", ""}}},
-	{"on a host, a withheld version keeps a group awake", "internal/core/member_metadata.go",
+	{"on a host, a withheld version keeps a group awake", "internal/core/metadata/version.go",
 		[][2]string{
 			{"f.report.Allows() <= conf.Version", "false"}}},
 	{"on a host, a sleeping group misses that its version may rise",
 		"internal/core/metadata/own.go", [][2]string{
 			{"return (now < o.tellUntil &&", "return (false &&"}}},
-	{"on a host, a member compares states out of turn", "internal/core/member_metadata.go",
+	{"on a host, a member compares states out of turn", "internal/core/state_comparisons.go",
 		[][2]string{
-			{"c.metadata.Defer(waits)", ""}}},
+			{"c.described.Defer(waits)", ""}}},
 	{"on a host, liveness confirms a read", "internal/core/quiescence.go", [][2]string{
 		{"\tslept, deferred :=",
 			"\tif c.liveQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, deferred :="}}},

@@ -9,25 +9,25 @@ var programScripted = []mutant{
 			{"lowest = 0\n\t\t\tbreak", "continue"}}},
 	{"a follower forwards a command of any version", "internal/core/forwarding.go", [][2]string{
 		{"c.admitVersion(p.Version)", "c.admitVersion(0)"}}},
-	{"a voter of any version is added", "internal/core/member_metadata.go", [][2]string{
+	{"a voter of any version is added", "internal/core/versions.go", [][2]string{
 		{"if runs >= conf.Version {", "if true {"}}},
 	{"the leader takes forwarded commands of any schema", "internal/core/forwarding.go", [][2]string{
-		{"err = forFollower(c.admitSchemas(cmd.Kind, cmd.Data))", "err = nil"}}},
-	{"a new group takes commands before it knows the schemas", "internal/core/exceptions.go",
+		{"err = forFollower(c.metadata().AdmitSchemas(cmd.Kind, cmd.Data))", "err = nil"}}},
+	{"a new group takes commands before it knows the schemas", "internal/core/metadata/schema_news.go",
 		[][2]string{
-			{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
-	{"the schema of a member that is down does not count", "internal/core/member_metadata.go",
+			{"v.Review.awaitsSchemas = v.ownSchema(", "v.Review.awaitsSchemas = false && v.ownSchema("}}},
+	{"the schema of a member that is down does not count", "internal/core/metadata/schema_news.go",
 		[][2]string{
-			{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || c.contact(id) == nil)"}}},
+			{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || !v.Member.HasHeard(id))"}}},
 	{"the first digest is taken to be right", "internal/core/metadata/compare.go", [][2]string{
 		{"ballotbox.Agreed(conf, confirms)", "confirms(p.ID)"}}},
 	{"a diverged member confirms a digest", "internal/core/metadata/compare.go", [][2]string{
 		{"same(id) && !slices.Contains(conf.Verification.Diverged, id)", "same(id)"}}},
-	{"a diverged member offers its snapshot", "internal/core/member_metadata.go", [][2]string{
-		{"max(c.leading.earlierLifeEnd, c.divergenceEnd())", "c.leading.earlierLifeEnd"}}},
-	{"a member that was cleared offers its old snapshot", "internal/core/member_metadata.go",
+	{"a diverged member offers its snapshot", "internal/core/state_comparisons.go", [][2]string{
+		{"max(c.leading.earlierLifeEnd, c.described.DivergenceEnd(&c.log))", "c.leading.earlierLifeEnd"}}},
+	{"a member that was cleared offers its old snapshot", "internal/core/metadata/divergence.go",
 		[][2]string{
-			{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
+			{"if s.IsDiverged(conf) {", "if s.IsDiverged(log.Configuration()) {"}}},
 	{"a diverged member is cleared while it is down", "internal/core/metadata/compare.go", [][2]string{
 		{"outvoted || slices.Contains(before.Diverged, p.ID)", "outvoted"}}},
 	{"a diverged member is cleared by its removal", "internal/message/configuration.go", [][2]string{

@@ -35,7 +35,7 @@ var coreTestMutants = []mutant{
 		{"Unanswered: s.drained + uint32(i),", "Unanswered: uint32(i),"}}},
 	{"a refused command is sent again after a later one was appended", "internal/core/forward/sender.go", [][2]string{
 		{"if b.reply.Refused[i] == message.RefusedNot {", "if false {"}}},
-	{"an unsound leader tries commands", "internal/core/trials.go", [][2]string{{"if c.diverged(c.configuration()) {", "if false {"}}},
+	{"an unsound leader tries commands", "internal/core/trials.go", [][2]string{{"if c.described.IsDiverged(c.configuration()) {", "if false {"}}},
 	{"a vote counts the entry of a late survivor's recovery", severalRecoveriesFile, [][2]string{{"r.last.Index--", ""}}},
 	{"an abandoned recovery beats a longer log", severalRecoveriesFile, [][2]string{
 		{"c.log.LastLed().Index >= recovery.Index", "false"}}},

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -17,13 +18,35 @@ import (
 // slowDigest limits the wait for slow members' state digests, as a multiple of the time that a majority took to answer.
 const slowDigest = 10
 
-// LastComparison returns when the members' states were last compared, under any leader. So a change of leader does not
-// postpone the next comparison.
-func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
+const never = time.Duration(math.MaxInt64)
+
+// NextComparison returns when this leader should begin the next periodic comparison. It counts from the last comparison under
+// any leader, so a change of leader does not postpone the next one.
+func (v *View) NextComparison() time.Duration {
+	if v.Settings.VerifyInterval <= 0 {
+		return never
+	}
+	last := max(v.State.digestedAt, v.Review.since)
+	return last + min(v.Settings.VerifyInterval, never-last)
+}
+
+// comparisonDue reports whether this leader should begin the periodic comparison now.
+func (v *View) comparisonDue() bool { return !v.State.Deferred() && v.Now >= v.NextComparison() }
+
+// Comparison reports whether this member wants the group to compare its states now, and whether a comparison is running.
+func (v *View) Comparison() (wanted, running bool) {
+	conf := v.Log.Configuration()
+	if v.Leader == "" || conf.Life == 0 {
+		return false, false
+	}
+	running = conf.Verification.Pending != 0
+	due := v.leads() && !running && v.Now >= v.NextComparison()
+	return due || v.State.WantsComparison(conf), running
+}
 
 // verify starts or finishes a comparison of the members' state digests. It reports whether it changed the
 // configuration.
-func (r *Review) verify(next *raft.Configuration, h *Evidence) bool {
+func (r *Review) verify(next *raft.Configuration, h *evidence) bool {
 	v := &next.Verification
 	if v.Pending != 0 {
 		digests, complete := r.collectDigests(next, h)
@@ -46,10 +69,10 @@ func (r *Review) verify(next *raft.Configuration, h *Evidence) bool {
 // collectDigests returns the reports that have a digest for the pending state comparison, and whether the leader
 // should stop waiting for more.
 func (r *Review) collectDigests(
-	conf *raft.Configuration, h *Evidence,
+	conf *raft.Configuration, h *evidence,
 ) (map[raft.PeerID]*message.Report, bool) {
 	if r.index != conf.Verification.Pending {
-		*r = Review{index: conf.Verification.Pending, since: h.Now}
+		r.comparison = comparison{index: conf.Verification.Pending, since: h.Now}
 	}
 	digests := map[raft.PeerID]*message.Report{}
 	var awaited []raft.PeerID
@@ -122,4 +145,11 @@ func majorityDigest(
 		}
 	}
 	return message.Digest{}
+}
+
+// NoteRestore calls [Own.StateReplaced] if e, an entry of kind [raft.EntryRestore], is the last chunk of a backup.
+func (o *Own) NoteRestore(e *raft.Entry) {
+	if chunk, err := message.DecodeRestoreChunk(e.Data); err == nil && chunk.Last {
+		o.StateReplaced(e.Index)
+	}
 }

@@ -10,7 +10,25 @@ import (
 
 // Review is the leader's state for copying the members' metadata, such as their versions, into the configuration.
 type Review struct {
-	// index is the log index at which the members are comparing their state machines. r.since is when this leader first
+	// dueAt is the earliest time for the next review.
+	dueAt time.Duration
+	// awaitsSchemas is set while the leader of a new group delays commands, until the initial voters have reported their schemas.
+	awaitsSchemas bool
+	comparison
+}
+
+// IsDue reports whether the leader should call [View.Revise], now that it has begun the given heartbeat round. That waits until
+// the group has a life ID.
+func (r *Review) IsDue(round uint64, conf *raft.Configuration) bool {
+	return time.Duration(round) >= r.dueAt && conf.Life != 0
+}
+
+// AwaitsSchemas reports whether the leader must delay commands, because its new group has yet to report its schemas.
+func (r *Review) AwaitsSchemas() bool { return r.awaitsSchemas }
+
+// comparison is the leader's record of a comparison of the members' states.
+type comparison struct {
+	// index is the log index at which the members are comparing their state machines. since is when this leader first
 	// saw that comparison.
 	index raft.Index
 	since time.Duration
@@ -19,8 +37,8 @@ type Review struct {
 	until time.Duration
 }
 
-// Evidence is the input from which [Review.Revise] updates the metadata in a configuration.
-type Evidence struct {
+// evidence is the input from which [Review.revise] updates the metadata in a configuration.
+type evidence struct {
 	Now time.Duration
 	// Reports holds the metadata recently reported by the leader and each peer that it replicates to. The value is nil
 	// if a peer has sent none.
@@ -39,15 +57,15 @@ type Evidence struct {
 	MaxBytes int
 }
 
-// Revise brings the metadata of a configuration up to date, and reports whether it has changed.
-func (r *Review) Revise(next *raft.Configuration, h *Evidence) bool {
+// revise brings the metadata of a configuration up to date, and reports whether it has changed.
+func (r *Review) revise(next *raft.Configuration, h *evidence) bool {
 	described, raised, verified := describe(next, h), raiseVersion(next, h), r.verify(next, h)
 	return described || raised || verified
 }
 
 // describe copies each member's reported version and labels into next, and reports whether anything has changed. New
 // labels may fill the configuration only to half its size limit, which leaves space to add members.
-func describe(next *raft.Configuration, h *Evidence) (changed bool) {
+func describe(next *raft.Configuration, h *evidence) (changed bool) {
 	// Leave the schemas out of the size check below, because they have a separate limit.
 	schemas, limit := next.Schemas, h.MaxBytes/2
 	next.Schemas = nil

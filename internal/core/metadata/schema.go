@@ -26,9 +26,9 @@ func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 // leaves room for the schemas of three releases, and for other metadata.
 func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes*4/15 }
 
-// SetSchema replaces the schema of a member, and reports whether that has changed the
+// setSchema replaces the schema of a member, and reports whether that has changed the
 // configuration. If the schema is empty, or there is no room for it, the member has none.
-func SetSchema(next *raft.Configuration, id raft.PeerID, schema string, maxBytes int) bool {
+func setSchema(next *raft.Configuration, id raft.PeerID, schema string, maxBytes int) bool {
 	old := SchemaOf(next, id)
 	if _, member := next.Peer(id); !member || old == schema {
 		return false

@@ -11,7 +11,7 @@ import (
 func TestTheEarliestSchemaComesFirst(t *testing.T) {
 	conf := &raft.Configuration{Voters: []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}}}
 	report := func(id raft.PeerID, schema string) {
-		SetSchema(conf, id, schema, maxConfigurationBytes)
+		setSchema(conf, id, schema, maxConfigurationBytes)
 	}
 
 	report("a", "new") // a canary founds the group

@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/jraft-go/jraft/internal/message"
@@ -16,7 +17,7 @@ import (
 // raiseVersion raises the group's state machine version to the highest one that all members allow, and reports whether
 // it did. Beyond h.LeastVersion, it needs a recent report from every member. The versions stored in the configuration are not enough, because
 // a member that is down may be in the middle of a downgrade.
-func raiseVersion(next *raft.Configuration, h *Evidence) bool {
+func raiseVersion(next *raft.Configuration, h *evidence) bool {
 	lowest := uint32(math.MaxUint32)
 	// order: map iteration order does not matter, because the loop only computes a minimum.
 	for id, r := range h.Reports {
@@ -35,6 +36,19 @@ func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	}
 	next.Version = lowest
 	return true
+}
+
+// versionRises reports whether this leader expects to raise the group's version soon, because all members seem ready for it.
+func (v *View) versionRises() bool {
+	conf := v.Log.Configuration()
+	holdsBack := func(p raft.Peer) bool {
+		if p.Priority == raft.Witness {
+			return false
+		}
+		f := v.follower(p.ID)
+		return conf.Description(p.ID).Version <= conf.Version || (f != nil && f.report != nil && f.report.Allows() <= conf.Version)
+	}
+	return v.State.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
 
 // ErrVersion returns the error for a command that needs a higher state machine version than the group has. The text

@@ -15,7 +15,7 @@ import (
 // Two programs conflict if they can't share a log at all: they order the same values differently, use different
 // codecs, or have unrelated types in a command's argument. Refusing commands would then stop the whole group. So the
 // program of most voters prevails, and members with the other one stop before they apply anything; see
-// internal/core/program_conflict.go.
+// internal/core/metadata/program_conflict.go.
 
 // orderingNames returns the two names under which a schema lists an ordering. Only the second has the definition.
 func orderingNames(o statetype.Ordering) (named, defined string) {
