@@ -17,7 +17,7 @@ func withSurveys(o *Options) {
 func TestFollowerForwardsAgainIfAnAnnouncedTransferFails(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a, b := c.elect("a"), c.member("b")
-	b.noteLeaderSurvey(&message.Survey{Leaving: true})
+	speedMember{b.Core}.LeaderLeaves()
 	b.propose("x")
 	c.pass(testElection)
 	require.Empty(t, a.commands())

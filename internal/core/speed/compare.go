@@ -4,7 +4,7 @@
 // A verdict alone is only a warning. A slow leader hands over if [Forecast] expects the callers to gain clearly, unless [Handover]
 // remembers that the last such transfer did not help them.
 //
-// The package sends nothing and moves no leadership; internal/core/slow_machines.go does. The reasons for the rules are in
+// The package sends only surveys, and moves no leadership; internal/core/slow_machines.go does. The reasons for the rules are in
 // docs/internals/decisions/0037-slow-machines.md.
 package speed
 
@@ -160,8 +160,8 @@ func SlowParts(s *message.Speed) (slow Parts) {
 // IsSlow reports whether a member has found any of its parts slow.
 func IsSlow(s *message.Speed) bool { return s[Links].Slow || s[Machine].Slow || s[Disk].Slow }
 
-// IsSuspect reports whether a member has a part that looks slow, but has not done so for long enough.
-func IsSuspect(s *message.Speed) bool {
+// isSuspect reports whether a member has a part that looks slow, but has not done so for long enough.
+func isSuspect(s *message.Speed) bool {
 	for i := range s {
 		if s[i].Doubted && !s[i].Slow {
 			return true
@@ -170,8 +170,8 @@ func IsSuspect(s *message.Speed) bool {
 	return false
 }
 
-// Describe says which parts of a member are slow, with their figures beside those of the others.
-func Describe(s *message.Speed) (text string) {
+// describe says which parts of a member are slow, with their figures beside those of the others.
+func describe(s *message.Speed) (text string) {
 	for i, what := range [parts]string{
 		Links:   "its links or its processor are slow: a round trip to a majority",
 		Machine: "its state machine is slow: an entry",

@@ -59,9 +59,9 @@ func (p Prospect) Beats(q Prospect) bool {
 	return p.Relieves && q.call-p.call >= max(scale(q.call, clearGain), noticeableEntry)
 }
 
-// CompareMachines notes which voters have a much faster state machine than the leader. Call it once after each measurement. The members
+// compareMachines notes which voters have a much faster state machine than the leader. Call it once after each measurement. The members
 // measure different entries, so an equal machine looks faster now and then.
-func (f *Forecast) CompareMachines() {
+func (f *Forecast) compareMachines() {
 	for _, p := range f.Peers {
 		if own, theirs := f.machines(p); own.Cost > quickFactor*theirs.Cost {
 			p.machineLead = min(p.machineLead+1, 2*clearLead)
@@ -73,7 +73,7 @@ func (f *Forecast) CompareMachines() {
 
 // Under returns the callers' prospect under the voter id. isFavored is true if the leader has a higher priority than that voter.
 func (f *Forecast) Under(id raft.PeerID, isFavored bool) Prospect {
-	p := f.Peers.Find(id)
+	p := f.Peers.find(id)
 	if p == nil || !p.Current() {
 		return Prospect{}
 	}

@@ -31,7 +31,7 @@ func TestWhenAQuickDatabaseRelievesASlowOne(t *testing.T) {
 		f := Forecast{Own: own, Peers: Peers{voter}}
 		for range clearLead {
 			require.False(t, f.Under("b", false).Relieves, "a few measurements may be chance")
-			f.CompareMachines()
+			f.compareMachines()
 		}
 		require.Equal(t, c.relieves, f.Under("b", false).Relieves, name)
 	}

@@ -48,8 +48,8 @@ type Handover struct {
 	endured uint8
 }
 
-// HandedOver records that this member has given its leadership away for being slow.
-func (h *Handover) HandedOver(now time.Duration, own *Own) {
+// handedOver records that this member has given its leadership away for being slow.
+func (h *Handover) handedOver(now time.Duration, own *Own) {
 	slow := SlowParts(&own.Speed)
 	if slow&^h.futile == 0 {
 		h.endured = min(h.endured+1, maxEndured)
@@ -62,8 +62,8 @@ func (h *Handover) HandedOver(now time.Duration, own *Own) {
 	*h = Handover{at: now, given: slow, kept: kept, endured: h.endured}
 }
 
-// Invited records that the leader from has chosen this member as its successor.
-func (h *Handover) Invited(now time.Duration, own *Own, from raft.PeerID, theirs *message.Speed) {
+// invited records that the leader from has chosen this member as its successor.
+func (h *Handover) invited(now time.Duration, own *Own, from raft.PeerID, theirs *message.Speed) {
 	if IsSlow(theirs) {
 		*h = Handover{From: from, at: now, fromSlowAt: now, futile: SlowParts(theirs), onProbation: true, endured: h.endured}
 		h.fromBatch = theirs[Machine].Delay
@@ -85,14 +85,14 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 	if !leads || !IsSlow(&own.Speed) || pauses {
 		h.slowSince = now
 	}
-	if IsSlow(&own.Speed) || IsSuspect(&own.Speed) {
+	if IsSlow(&own.Speed) || isSuspect(&own.Speed) {
 		h.quickSince = now
 	}
 	if h.onProbation && (pauses || now-h.quickSince >= recovery*patience) {
 		// A leader's job that begins later shows in the state machine. Any other part that turns slow now has really declined.
 		h.onProbation, h.futile = false, h.futile&(1<<Machine)
 	}
-	from := peers.Find(h.From)
+	from := peers.find(h.From)
 	if from != nil && from.Speed[Machine].Delay >= h.fromBatch/quickFactor {
 		h.slowLead++
 	} else if from != nil {
@@ -147,9 +147,9 @@ func ownShare(own *Own, peers Peers) float64 {
 	return own.Calls / total
 }
 
-// IsFutile reports whether this leader is slow only in ways against which a handover has not helped. That includes the
+// isFutile reports whether this leader is slow only in ways against which a handover has not helped. That includes the
 // beginning of a job, before there is a verdict.
-func (h *Handover) IsFutile(now, patience time.Duration, own *message.Speed) bool {
+func (h *Handover) isFutile(now, patience time.Duration, own *message.Speed) bool {
 	slow := SlowParts(own)
 	if own[Machine].Doubted {
 		slow |= h.futile & (1 << Machine)

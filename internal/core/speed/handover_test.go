@@ -15,7 +15,7 @@ func TestOnlyAPredecessorThatStaysSlowRulesOutAJob(t *testing.T) {
 		var h Handover
 		var own Own
 		from, now := &Peer{ID: "a", Speed: message.Speed{Machine: {Slow: true, Delay: 50 * ms}}}, time.Minute
-		h.Invited(now, &own, from.ID, &from.Speed)
+		h.invited(now, &own, from.ID, &from.Speed)
 		for _, s := range seconds {
 			now += time.Second
 			from.Speed[Machine].Delay = map[rune]time.Duration{'s': 50 * ms, '.': 20 * ms}[s]

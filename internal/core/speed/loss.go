@@ -89,14 +89,14 @@ func (ps Peers) trip(now time.Duration, p *Peer) time.Duration {
 	return p.roundTrip
 }
 
-// NoteHeartbeats takes the recent peak of the heartbeats' round trips, without the time that queues explain.
-func (p *Peer) NoteHeartbeats(now, peak time.Duration) {
+// noteHeartbeats takes the recent peak of the heartbeats' round trips, without the time that queues explain.
+func (p *Peer) noteHeartbeats(now, peak time.Duration) {
 	if p.Current() && peak-p.roundTrip >= stall {
 		p.watch(now)
 	}
 }
 
-// MayLosePackets reports whether a link has stalled lately. It takes frequent surveys to learn whether that link loses packets.
-func (ps Peers) MayLosePackets(now time.Duration) bool {
+// mayLosePackets reports whether a link has stalled lately. It takes frequent surveys to learn whether that link loses packets.
+func (ps Peers) mayLosePackets(now time.Duration) bool {
 	return slices.ContainsFunc(ps, func(p *Peer) bool { return p.stalls != nil && now < p.stalls.watchUntil })
 }

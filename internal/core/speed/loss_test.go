@@ -18,7 +18,7 @@ func TestOnlyStallsOfSingleLinksAreLostPackets(t *testing.T) {
 				if survey%10 == i*later {
 					trip = 200 * ms
 				}
-				peers.Answered(now+trip, p, trip, 0)
+				peers.answered(now+trip, p, trip, 0)
 			}
 		}
 		require.Equal(t, want, peers.trip(now, peers[0]))

@@ -110,7 +110,7 @@ type window struct {
 // Measure takes a reading, and compares the member with the other voters. A part becomes slow once it has looked so for
 // the time patience.
 func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.Speed) {
-	if o.HasPaused(now, patience) {
+	if o.hasPaused(now, patience) {
 		for i := range o.verdicts {
 			o.verdicts[i].pause, o.verdicts[i].resumedAt = now-o.At, now
 		}
@@ -141,13 +141,13 @@ func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.
 	}
 }
 
-// HasPaused reports whether the last reading is so old that the group has probably slept since.
-func (o *Own) HasPaused(now, patience time.Duration) bool {
+// hasPaused reports whether the last reading is so old that the group has probably slept since.
+func (o *Own) hasPaused(now, patience time.Duration) bool {
 	return o.At != 0 && now-o.At > longPause*patience
 }
 
-// ExpiresAt returns when the last reading becomes too old to say anything about the machine.
-func (o *Own) ExpiresAt(patience time.Duration) time.Duration { return o.At + memory*patience }
+// expiresAt returns when the last reading becomes too old to say anything about the machine.
+func (o *Own) expiresAt(patience time.Duration) time.Duration { return o.At + memory*patience }
 
 // judge holds the arguments of one call of [Own.Measure].
 type judge struct {
@@ -281,26 +281,26 @@ func (o *Own) forget(part int) {
 	o.Speed[part].Slow, o.Speed[part].Doubted, o.verdicts[part].doubt = false, false, 0
 }
 
-// AcceptLinks makes the member's next round trips its usual ones.
-func (o *Own) AcceptLinks() {
+// acceptLinks makes the member's next round trips its usual ones.
+func (o *Own) acceptLinks() {
 	o.Speed[Links], o.verdicts[Links], o.known = message.Figure{}, verdict{}, 0
 }
 
-// Pardon withdraws all verdicts. A disk or a state machine that is still slow will be found again.
-func (o *Own) Pardon() {
-	o.AcceptLinks()
+// pardon withdraws all verdicts. A disk or a state machine that is still slow will be found again.
+func (o *Own) pardon() {
+	o.acceptLinks()
 	o.forget(Machine)
 	o.forget(Disk)
 }
 
-// Recall continues with the verdicts that the member has reported before its restart, unless it has begun anew.
-func (o *Own) Recall(before *message.Speed) {
+// recall continues with the verdicts that the member has reported before its restart, unless it has begun anew.
+func (o *Own) recall(before *message.Speed) {
 	if o.At == 0 && o.Speed == (message.Speed{}) && IsSlow(before) {
 		o.Speed = *before
 	}
 }
 
-// MachineLikelySlow reports whether the state machine is slow, or is halfway to that verdict.
-func (o *Own) MachineLikelySlow(patience time.Duration) bool {
+// machineLikelySlow reports whether the state machine is slow, or is halfway to that verdict.
+func (o *Own) machineLikelySlow(patience time.Duration) bool {
 	return o.Speed[Machine].Slow || o.verdicts[Machine].doubt >= patience/2
 }

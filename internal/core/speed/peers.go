@@ -22,16 +22,16 @@ type Peer struct {
 	// roundTrip is the latest round trip, and usual is the round trip at the link's best times.
 	roundTrip, usual time.Duration
 	unanswered       int32
-	// machineLead rises while the peer's state machine looks much faster than this leader's; see [Forecast.CompareMachines].
+	// machineLead rises while the peer's state machine looks much faster than this leader's; see [Forecast.compareMachines].
 	machineLead int32
 	// stalls is nil until the link has stalled.
 	stalls *stalls
-	// heartbeatTrip is the round trip of heartbeats at the last survey; see [Peer.Slowed].
+	// heartbeatTrip is the round trip of heartbeats at the last survey; see [Peer.slowed].
 	heartbeatTrip time.Duration
 }
 
-// Answered records the round trip of a survey of p. The queues of the two processes may explain the time queued of it.
-func (ps Peers) Answered(now time.Duration, p *Peer, roundTrip, queued time.Duration) {
+// answered records the round trip of a survey of p. The queues of the two processes may explain the time queued of it.
+func (ps Peers) answered(now time.Duration, p *Peer, roundTrip, queued time.Duration) {
 	previous := p.roundTrip
 	p.roundTrip, p.unanswered = max(roundTrip, 1), 0
 	if longer := max(previous, p.roundTrip); p.usual == 0 || longer < p.usual {
@@ -45,19 +45,19 @@ func (ps Peers) Answered(now time.Duration, p *Peer, roundTrip, queued time.Dura
 // Current reports whether the peer has answered one of the latest surveys.
 func (p *Peer) Current() bool { return p.roundTrip != 0 && p.unanswered <= maxUnanswered }
 
-// SetHeartbeatTrip records the round trip of heartbeats at the time of a survey.
-func (p *Peer) SetHeartbeatTrip(d time.Duration) { p.heartbeatTrip = d }
+// setHeartbeatTrip records the round trip of heartbeats at the time of a survey.
+func (p *Peer) setHeartbeatTrip(d time.Duration) { p.heartbeatTrip = d }
 
-// Slowed reports whether the round trip of heartbeats has grown so much since the last survey that another one is worthwhile.
-func (p *Peer) Slowed(heartbeatTrip time.Duration) bool {
+// slowed reports whether the round trip of heartbeats has grown so much since the last survey that another one is worthwhile.
+func (p *Peer) slowed(heartbeatTrip time.Duration) bool {
 	return weigh(heartbeatTrip, p.heartbeatTrip, noticeable) == slow
 }
 
 // Peers has a record for each member that takes part in surveys.
 type Peers []*Peer
 
-// Find returns the record of a member, or nil.
-func (ps Peers) Find(id raft.PeerID) *Peer {
+// find returns the record of a member, or nil.
+func (ps Peers) find(id raft.PeerID) *Peer {
 	for _, p := range ps {
 		if p.ID == id {
 			return p
@@ -66,9 +66,9 @@ func (ps Peers) Find(id raft.PeerID) *Peer {
 	return nil
 }
 
-// Ensure returns the record of a member, and adds one if there is none.
-func (ps *Peers) Ensure(id raft.PeerID) *Peer {
-	p := ps.Find(id)
+// ensure returns the record of a member, and adds one if there is none.
+func (ps *Peers) ensure(id raft.PeerID) *Peer {
+	p := ps.find(id)
 	if p == nil {
 		p = &Peer{ID: id}
 		*ps = append(*ps, p)
@@ -90,9 +90,9 @@ type RoundTrip struct {
 	Fixed time.Duration
 }
 
-// BeginSurvey forgets former members, and returns the results of the previous surveys: the reports of the other voters, and
+// beginSurvey forgets former members, and returns the results of the previous surveys: the reports of the other voters, and
 // the time in which the member self has heard from a majority.
-func (ps *Peers) BeginSurvey(now time.Duration, self raft.PeerID, conf *raft.Configuration) (voters []*message.Speed, _ RoundTrip) {
+func (ps *Peers) beginSurvey(now time.Duration, self raft.PeerID, conf *raft.Configuration) (voters []*message.Speed, _ RoundTrip) {
 	*ps = slices.DeleteFunc(*ps, func(p *Peer) bool {
 		_, member := conf.Peer(p.ID)
 		return !member
@@ -105,7 +105,7 @@ func (ps *Peers) BeginSurvey(now time.Duration, self raft.PeerID, conf *raft.Con
 	}
 	majority := func(timeOf func(*Peer) time.Duration) time.Duration {
 		return quickestMajority(conf, func(id raft.PeerID) (time.Duration, bool) {
-			if p := ps.Find(id); p != nil && p.Current() {
+			if p := ps.find(id); p != nil && p.Current() {
 				return timeOf(p), true
 			}
 			return 0, id == self
@@ -116,8 +116,8 @@ func (ps *Peers) BeginSurvey(now time.Duration, self raft.PeerID, conf *raft.Con
 	return voters, RoundTrip{Took: took, Fixed: took - excess}
 }
 
-// ForgetTrips discards the round trips that have been measured so far.
-func (ps Peers) ForgetTrips() {
+// forgetTrips discards the round trips that have been measured so far.
+func (ps Peers) forgetTrips() {
 	for _, p := range ps {
 		p.roundTrip, p.usual, p.stalls = 0, 0, nil
 	}
