@@ -8,6 +8,7 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/core/addresses"
+	"github.com/jraft-go/jraft/internal/core/roster"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -70,8 +71,7 @@ func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
 	voters, mv := both.Members(), &ch.addresses
 	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
-	// Another library's protocol has no message that tests an address.
-	if len(voters) == 1 || c.o.Foreign || !slices.ContainsFunc(voters, moves) {
+	if len(voters) == 1 || !c.can(roster.AddressProbes) || !slices.ContainsFunc(voters, moves) {
 		return true, nil
 	}
 	if mv.round == 0 {

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core/roster"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -62,8 +63,8 @@ func (c *Core) announceCommit() {
 	}
 	for _, p := range l.peers {
 		i, ok := p.AnnounceCommit(forIdle)
-		// The commit index sent here may exceed the peer's match index. Other Raft libraries can't handle that.
-		if !ok && overdue != 0 && !c.o.Foreign {
+		// The commit index sent here may exceed the peer's match index.
+		if !ok && overdue != 0 && c.can(roster.EarlyCommit) {
 			i, ok = p.AnnounceOverdue(overdue, commit)
 		}
 		if ok && i > p.toldAhead {

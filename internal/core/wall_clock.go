@@ -5,6 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core/clock"
 	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/core/roster"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -46,10 +47,9 @@ func (c *Core) agreedTime() clock.Agreement {
 	return c.clocks.Agreement(c.now, c.wall.Shows(c.now), c.configuration(), c.o.ElectionTimeout)
 }
 
-// entryTime returns the timestamp for new entries. It is zero if some members run another Raft library, because
-// timestamps would not reach them.
+// entryTime returns the timestamp for new entries. It is zero if timestamps would not reach all members.
 func (c *Core) entryTime() time.Time {
-	if c.o.Foreign {
+	if !c.can(roster.EntryTimes) {
 		return time.Time{}
 	}
 	agreed := c.agreedTime()
@@ -58,7 +58,7 @@ func (c *Core) entryTime() time.Time {
 
 // reportWallClock adds this member's wall clock time to an outgoing vote reply or heartbeat reply.
 func (c *Core) reportWallClock(body raft.Body) {
-	if c.wall.OffsetSinceJump() == 0 || c.o.Foreign {
+	if c.wall.OffsetSinceJump() == 0 || !c.can(roster.EntryTimes) {
 		return
 	}
 	switch b := body.(type) {

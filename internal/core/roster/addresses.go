@@ -185,7 +185,7 @@ func (v *View) searchRoutes(id raft.PeerID) []addresses.Route {
 func (v *View) Advance() (searches bool) {
 	v.followOwnMove()
 	v.dropStoredRelocations()
-	if v.now < v.searchAt || v.o.Foreign {
+	if v.now < v.searchAt || !v.can(AddressProbes) {
 		return false
 	}
 	v.searchAt = v.now + v.times.search

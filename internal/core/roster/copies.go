@@ -49,7 +49,7 @@ func (v *View) noteOwnMove() {
 	addr := v.statedAddr()
 	v.move.checked = v.log.ConfigurationID()
 	switch {
-	case !isMember || v.findsPeersByOtherMeans():
+	case !isMember || !v.can(CopyChecks):
 	case stored.Addr == v.o.Addr || stored.Addr == addr || addr == "":
 		// Remember a move that was stored, because that entry may yet be replaced.
 		if stored.Addr == v.move.from {
@@ -60,9 +60,6 @@ func (v *View) noteOwnMove() {
 		v.Relocate(v.o.ID, addr)
 	}
 }
-
-// findsPeersByOtherMeans reports whether this member stands in for one of another library, whose rules for addresses apply.
-func (v *View) findsPeersByOtherMeans() bool { return v.o.Foreign || v.log.Portable() }
 
 // statedAddr returns the address at which this member was told that it runs, or "". Options.Addr alone proves no move, because
 // peers may reach that address under another name, or through a proxy.
@@ -122,7 +119,7 @@ func (v *View) HasUnconfirmed() bool {
 		return v.move.from != "" || !slices.Contains(conf.Unconfirmed, v.o.ID)
 	case !v.wasMember && !v.isMember():
 		// A new member of a copy first receives the original's configurations.
-		return !v.findsPeersByOtherMeans()
+		return v.can(CopyChecks)
 	case v.move.from == "":
 		return false
 	}

@@ -49,7 +49,7 @@ func (v *View) mayBeOtherDeployment(m *raft.Message) bool {
 
 // choosesGroup reports whether this member is empty, and has only Options.Peers to recognize its group by.
 func (v *View) choosesGroup() bool {
-	if FirstPeersOnly.Less(v.log.Last()) || v.o.Origin != 0 || v.log.Portable() {
+	if FirstPeersOnly.Less(v.log.Last()) || v.o.Origin != 0 || !v.can(DeploymentChecks) {
 		return false
 	}
 	_, isListed := v.o.Peers.Peer(v.o.ID)

@@ -11,7 +11,7 @@ import (
 // recovery's term. A known voter must confirm that such a peer is a member.
 func (v *View) predatesRecovery(id raft.PeerID) bool {
 	term, s := v.configuration().Recovery.Term, v.contact(id)
-	return term != 0 && v.log.Founded() && !v.o.Foreign &&
+	return term != 0 && v.log.Founded() && v.can(Recoveries) &&
 		(s == nil || s.recovered < term)
 }
 

@@ -35,7 +35,7 @@ type Identity struct {
 	Addr string
 	// AddrIsExact is set if the group stores Addr as this member's address, so that a difference proves a move; see copies.go.
 	AddrIsExact bool
-	// Foreign is set if the group includes members of another Raft library; see compatibility.go.
+	// Foreign is set if the group includes members of another Raft library; see [Ability].
 	Foreign bool
 	// Peers is the member list given at startup. It may be older or newer than the configuration in the log.
 	// Peers.Origin identifies the group.
@@ -202,7 +202,7 @@ func (v *View) Start() {
 
 // Admit reports whether m, which is addressed to this member, comes from its group. It records what m says about its sender.
 func (v *View) Admit(m *raft.Message) bool {
-	if v.o.Foreign {
+	if !v.can(Envelopes) {
 		m.Envelope = envelope.Envelope{}
 	}
 	// The library's transports refuse such a peer at the handshake, but a program's own transport may have none.

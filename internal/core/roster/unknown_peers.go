@@ -110,7 +110,7 @@ func (v *View) KnownVoter(id raft.PeerID) bool {
 func (v *View) isUnknownPeer(id raft.PeerID) bool {
 	conf := v.configuration()
 	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && v.isUnlisted()
-	return v.log.Founded() && !nobodyToAsk && !v.KnownVoter(id) && !v.o.Foreign && !v.log.Portable()
+	return v.log.Founded() && !nobodyToAsk && !v.KnownVoter(id) && v.can(PeerChecks)
 }
 
 // AcceptsAsVoter reports whether a peer may lead this member, or ask for its vote.
