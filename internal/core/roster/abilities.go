@@ -48,9 +48,9 @@ const (
 	// may then take the index from its lease.
 	LeaderReadIndex
 
-	// Backups means that the log may have the entries of a restore, and Sessions that it may have those of client sessions.
-	// Another library would mistake them for commands.
+	// Backups means that the log may have the entries of a restore, which another library would mistake for commands.
 	Backups
+	// Sessions means that the log may have the entries of client sessions.
 	Sessions
 	// Gaps means that the log can skip ahead, which also needs a special joint configuration.
 	Gaps

@@ -81,13 +81,13 @@ func (v *View) MayEndTerm() bool {
 	return true
 }
 
+// These limits keep a faulty message from raising the term to its maximum, 1<<62. A member that is further behind catches up over
+// several messages, whereas a fixed limit would lock it out permanently.
 const (
-	// These limits keep a faulty message from raising the term to its maximum, 1<<62. One message may add at most
-	// MaxTermStep, which is enough for the jump that a forced recovery causes. As an exception, a voter's message may
-	// set any term up to EnoughTerms+MaxTermStep. A member that is further behind catches up over several messages,
-	// whereas a fixed limit would lock it out permanently.
-	EnoughTerms = 1 << 61
+	// MaxTermStep is the most that one message may add to the term. It is enough for the jump that a forced recovery causes.
 	MaxTermStep = 1 << 24
+	// EnoughTerms is an exception: a voter's message may set any term up to EnoughTerms+MaxTermStep.
+	EnoughTerms = 1 << 61
 )
 
 // KnownVoter reports whether a peer is a voter in the newest known configuration. The last committed configuration
