@@ -247,8 +247,8 @@ func useCluster(t *testing.T, o *owner) {
 	}
 }
 
-// useHelpers calls functions that need no member.
-func useHelpers(t *testing.T, o *owner) {
+// useService calls the functions of package service that need no member.
+func useService(t *testing.T, o *owner) {
 	defaults := service.Config{Node: node.Options{Labels: map[string]string{"name": "a"}}}
 	for range 2 {
 		_, header, _ := service.Status(raft.ErrBusy)

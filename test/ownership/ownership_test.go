@@ -14,7 +14,7 @@ func TestCallerOwnsWhatItGetsAndGives(t *testing.T) {
 	o := &owner{met: map[string]bool{}}
 	for name, scenario := range map[string]func(*testing.T, *owner){
 		"group": useGroup, "first index": useFirstIndex, "stores": useStores, "autopilot and typed": usePilots,
-		"hosts and placement": useHosts, "cluster": useCluster, "helpers": useHelpers,
+		"hosts and placement": useHosts, "cluster": useCluster, "service": useService,
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer o.check(t)()
