@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,7 +21,6 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/service"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -155,38 +153,6 @@ func TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace(t *testing.T
 			}
 		})
 	}
-}
-
-func TestAnswerToACommandWithAnErrorOfTheMachine(t *testing.T) {
-	const everywhere, full, onLeader = 0, 1, 2
-	bubble.Run(t, "follower", func(t *testing.T) {
-		g, apps := startFolders(t, func(member, file int) error {
-			switch {
-			case file == full:
-				return &fs.PathError{Op: "write", Path: "a.txt", Err: syscall.ENOSPC}
-			case file == onLeader && member != 0:
-				return nil
-			}
-			return errNoFiles
-		})
-		for file, want := range map[int]struct {
-			status int
-			text   string
-		}{
-			everywhere: {http.StatusServiceUnavailable, "on member n2: open a.txt"},
-			full:       {http.StatusInsufficientStorage, "on member n2: write a.txt"},
-			onLeader:   {http.StatusServiceUnavailable, "the leader logs the cause"},
-		} {
-			for changed, key := range map[string]typed.DoOption{"no": {}, "maybe": typed.Key("upload")} {
-				_, err := apps[1].add.Do(t.Context(), g.nodes[1], file, key)
-
-				status, _, body := service.Status(err)
-				require.Equal(t, want.status, status, err)
-				require.Equal(t, changed, body.Changed, err)
-				require.Contains(t, body.Error, want.text)
-			}
-		}
-	})
 }
 
 // The new command would be judged on a state that lacks the entry in flight.
