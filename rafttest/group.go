@@ -211,6 +211,10 @@ func (g *Group) Apply(cmd []byte) any {
 		if err == nil {
 			return r.Value
 		}
+		if p, panicked := errors.AsType[*callerr.Panic](err); panicked {
+			// The error omits the panic's value, and the member's status may not have it yet.
+			err = fmt.Errorf("%w\n  %v", err, p.Cause)
+		}
 		if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, callerr.ErrFinal) || ctx.Err() != nil {
 			g.fail("%s can't apply %s: %v%s", lead, shown(), err, g.describe())
 		}
