@@ -103,7 +103,7 @@ func (h *clusterHandler) listAll(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := adminjson.ClusterGroups{Quorum: v.Directory.Quorum, Groups: []adminjson.ClusterGroup{},
-		Stages: h.cluster.Stages()}
+		Stages: true}
 	for _, g := range v.Groups {
 		if !q.selects(&g) {
 			continue

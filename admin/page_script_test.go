@@ -70,7 +70,7 @@ func TestHeadlineSaysFirstWhetherTheGroupCanWrite(t *testing.T) {
 		{`"", {members: []}`, "n1 can't write: it is not a member of a group."},
 		{`"", {health: {problems: [{member: "n1", kind: "removed"}]}}, ["up"]`, "n1 can't write: it was removed from the group."},
 
-		// Release 15 reports no states, and a follower that is behind may not list its leader yet.
+		// A follower that is behind may not list its leader yet.
 		{`"n2", {}`, followerWrites},
 		{`"n4", {}, ["up"]`, strings.Replace(followerWrites, "n2", "n4", 1)},
 		// A read proves a quorum, even if this member reaches only the leader.

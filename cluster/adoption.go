@@ -36,10 +36,7 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	if c.dir.group(claim.Name).Phase == "" {
 		err := c.propose(ctx, directory.Command{Claim: &claim})
-		// A directory in format version 1 rejects the group with ErrVersion until the group is known to serve requests.
-		// Ignore that error: the code below tests the group, and tries again.
-		if err != nil && !errors.Is(err, directory.ErrTaken) &&
-			(n == nil || !errors.Is(err, raft.ErrVersion)) {
+		if err != nil && !errors.Is(err, directory.ErrTaken) {
 			return err
 		}
 	}

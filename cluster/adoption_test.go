@@ -27,22 +27,16 @@ func (r *rig) loseDirectory(start ...raft.PeerID) {
 
 func TestNewDirectoryAdoptsExistingGroupsBeforeCreatingAny(t *testing.T) {
 	slow.Test(t)
-	for name, hold := range map[string]bool{"version 1": true, "version 2": false} {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T) {
-				r := newEmptyRig(t, slowBeats)
-				r.holds = hold
-				r.join(3)
-				id := r.createWith("acme", 7)
-				r.loseDirectory("n1", "n2", "n3")
-				require.NoError(t, r.up["n1"].pilot.Bootstrap(r.minute()))
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats)
+		id := r.createWith("acme", 7)
+		r.loseDirectory("n1", "n2", "n3")
+		require.NoError(t, r.up["n1"].pilot.Bootstrap(r.minute()))
 
-				require.NoError(t, r.up["n2"].Create(r.minute(), "acme"))
-				require.Equal(t, 7, r.routedSum("n3", "acme"))
-				require.Equal(t, []raft.GroupID{id}, r.storedIDs())
-			})
-		})
-	}
+		require.NoError(t, r.up["n2"].Create(r.minute(), "acme"))
+		require.Equal(t, 7, r.routedSum("n3", "acme"))
+		require.Equal(t, []raft.GroupID{id}, r.storedIDs())
+	})
 }
 
 // The directory may be on a process that starts later.

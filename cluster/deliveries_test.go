@@ -58,7 +58,7 @@ func (r *rig) startWithAcme(app *typed.App[tally]) {
 	for i := range 3 {
 		r.start(raft.PeerID(fmt.Sprint("n", i+1)))
 	}
-	r.eventually("all have joined", func() bool { return len(r.state("n1").Processes()) == 3 && r.up["n1"].upgraded() })
+	r.eventually("all have joined", func() bool { return len(r.state("n1").Processes()) == 3 })
 	require.NoError(r.t, r.up["n1"].Create(r.minute(), "acme"))
 }
 

@@ -186,11 +186,10 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 	})
 }
 
-// Under version 1 no copy is trusted, so only the lost answer ties the target to its group.
 func TestRetryAfterALostAnswerDoesNotReachOrDenyARecreatedGroup(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
-		r := newRigInFormat1(t)
+		r := newRig(t, 3, slowBeats)
 		leader := r.member("n1", r.createWith("acme", 7)).Status().Leader.ID
 		c := r.up["n1"]
 		if leader == "n1" {

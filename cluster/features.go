@@ -7,23 +7,11 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/raft"
 )
 
-// expiringKeysLabel advertises that a process supports typed.ExpiringKey. Only release 15 needs the label: it leaves out
-// the expiry of each key unless all processes have it.
-const expiringKeysLabel = "jraft/expiring-keys"
-
-// withFeatures returns labels plus [expiringKeysLabel], which advertises support for expiring idempotency keys. It
-// returns labels unchanged if there is no room for another label.
-func withFeatures(id raft.PeerID, labels map[string]string) map[string]string {
-	more := maps.Clone(labels)
-	more[expiringKeysLabel] = "1"
-	if (raft.Description{ID: id, Labels: more}).Validate() != nil {
-		return labels
-	}
-	return more
-}
+// requestKeysLabel marks a process that gives commands the key of their request. Only release 16 needs the label: it refuses the
+// retries of a request beside a process without it.
+const requestKeysLabel = "jraft/request-keys"
 
 // feedsLabel marks a process whose application sends events to external receivers. The label is in the cluster's
 // directory, so it outlives the process for as long as a group may have a replica there.

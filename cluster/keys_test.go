@@ -11,8 +11,6 @@ import (
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -57,34 +55,5 @@ func TestFullKeyTableAppearsInTheHealthReport(t *testing.T) {
 		warnings := r.verdictAt("n1").Warnings
 		require.Equal(t, []string{":keys-full"}, findingKinds(warnings))
 		require.Equal(t, []raft.GroupID{"acme"}, warnings[0].Examples)
-	})
-}
-
-// A process of release 15 needs no replica to apply the first attempt of a request without its key.
-func TestAMarkedRetryIsRefusedUntilALifetimeAfterTheLastOldProcess(t *testing.T) {
-	slow.Test(t)
-	inBubble(t, func(t *testing.T) {
-		r := newRig(t, 1, func(_ *node.HostOptions, o *Options) { o.Seeds, o.Replicas = []string{"n1:1"}, 1 })
-		c := r.up["n1"]
-		check := func() error { return c.Group("acme").route.CheckRetry(r.minute()) }
-		require.NoError(t, check())
-
-		old := directory.Process{ID: "old", Addr: "old:1", MaxGroups: 1, Run: 1}
-		join := func() {
-			require.NoError(t, c.propose(r.minute(), directory.Command{Join: &directory.Join{Process: old, Limit: directory.MaxProcesses}}))
-		}
-		join()
-		require.ErrorIs(t, check(), routecalls.ErrUpgrading)
-
-		old.Labels, old.Run = c.recordLabels(), 2
-		join()
-		r.stop("n1")
-		time.Sleep(59 * time.Minute)
-		c = r.start("n1")
-		require.ErrorIs(t, check(), routecalls.ErrUpgrading)
-		r.stop("n1")
-		time.Sleep(2 * time.Minute)
-		c = r.start("n1")
-		require.NoError(t, check())
 	})
 }

@@ -201,9 +201,5 @@ func (c operated) order(ctx context.Context, op string, cmd directory.Command) e
 			return callError(op, "", raft.NotAppended, fmt.Errorf("%w: %w", clusterhealth.ErrRefused, err))
 		}
 	}
-	if errors.Is(err, raft.ErrVersion) {
-		return callError(op, "", raft.NotAppended,
-			fmt.Errorf("%w: upgrade all processes first: %v", clusterhealth.ErrRefused, err))
-	}
 	return callError(op, "", raft.Unknown, err)
 }

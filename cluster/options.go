@@ -52,9 +52,6 @@ type Options struct {
 	// label.
 	Labels map[string]string
 
-	// HoldVersion keeps the cluster's directory in a data format that the previous release of this library reads, so that
-	// you can roll back to it. Both releases have the same format at present, so the option changes nothing.
-	HoldVersion bool
 	// KeepSlowLeader sets [node.Options].KeepSlowLeader for all groups, including the directory group.
 	KeepSlowLeader bool
 	// AllowOverload sets [node.Options].AllowOverload for all groups, including the directory group.
@@ -70,9 +67,6 @@ type Options struct {
 	// contrib/pebblestate. To learn o.ArchiveAge, it also calls Configure for each group that has moved away, and has left
 	// its entries in this process's archive.
 	Configure func(name string, o *node.Options)
-
-	// keepsFormat1 lets tests make this process lead the directory group as release 15 does; see [Cluster.upgraded].
-	keepsFormat1 bool
 }
 
 const maxReplicas = 15

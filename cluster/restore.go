@@ -23,10 +23,6 @@ import (
 var errRestoring = errors.New("the group is being restored from a backup; if that was " +
 	"interrupted, repeat raftctl restore, or delete the group")
 
-// Stages implements [clusterhealth.Cluster]. It reports whether all processes support restoring a backup into a hidden
-// replacement group.
-func (c operated) Stages() bool { return c.upgraded() }
-
 // Reserve implements [clusterhealth.Cluster].
 func (c operated) Reserve(ctx context.Context, names []string) error {
 	return c.proposeStage(ctx, directory.Stage{Names: names})
@@ -82,11 +78,9 @@ func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err 
 	if err != nil {
 		return callError("restore", "", raft.NotAppended, err)
 	}
-	switch err = c.propose(ctx, directory.Command{Stage: &stage}); {
-	case errors.Is(err, directory.ErrFull):
+	err = c.propose(ctx, directory.Command{Stage: &stage})
+	if errors.Is(err, directory.ErrFull) {
 		return callError("restore", "", raft.NotAppended, c.tooManyGroups(stage.Limit))
-	case errors.Is(err, raft.ErrVersion):
-		return callError("restore", "", raft.NotAppended, err)
 	}
 	return callError("restore", "", raft.Unknown, err)
 }

@@ -50,8 +50,6 @@ type rig struct {
 	dirs   map[raft.PeerID]string
 	up     map[raft.PeerID]*Cluster
 	disk   folderDisk
-	// holds makes the processes that start from now on keep the directory in format 1.
-	holds bool
 }
 
 // newRig starts n processes, and returns when all have joined.
@@ -81,11 +79,6 @@ func (r *rig) join(n int) {
 			return len(r.state(id).Processes()) < n
 		})
 	})
-	if !r.holds {
-		r.eventually("the directory has its version", func() bool {
-			return !slices.ContainsFunc(r.ids(), func(id raft.PeerID) bool { return !r.up[id].upgraded() })
-		})
-	}
 }
 
 func rigAddr(id raft.PeerID) string { return string(id) + ":1" }
@@ -115,9 +108,6 @@ func (r *rig) start(id raft.PeerID) *Cluster {
 	}
 	if h.Transport == nil {
 		h.Transport = r.net.Transport(rigAddr(id))
-	}
-	if r.holds {
-		h.Transport, o.keepsFormat1 = withholding{h.Transport}, true
 	}
 	o.Bootstrap = cmp.Or(o.Bootstrap, node.BootstrapIfEmpty) // a wrapper may hide that the transport is in memory
 	c, err := Start(r.t.Context(), h, cmp.Or(r.app, tallyApp), o)

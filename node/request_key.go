@@ -5,12 +5,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/callerr"
-	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/engine/calls"
-	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/routecalls"
 )
@@ -92,7 +89,7 @@ type plainKeys struct{ node *Node }
 func (k plainKeys) KeyTable() routecalls.Table { return k.node.keyTable(true) }
 
 // CheckRetry implements routecalls.Target.
-func (k plainKeys) CheckRetry(context.Context) error {
+func (k plainKeys) CheckRetry() error {
 	if name := k.node.opts.foreign(); name != "" {
 		return fmt.Errorf("%w: %s has no keys; if the route may run twice, wrap it in service.Idempotent", callerr.ErrKeyIgnored, name)
 	}
@@ -119,33 +116,5 @@ func (m actorsMember) addKey(cmd []byte, _ *calls.CommandOptions, key routecalls
 
 func (m actorsMember) keyRefusal(value any) error { return m.node.typed.KeyRefusal(value) }
 
-// CheckRetry implements routecalls.Target. Only release 15 needs it.
-func (m actorsMember) CheckRetry(ctx context.Context) error {
-	n := m.node
-	// A member that lags may not know yet that another has been rolled back.
-	if err := handle.Open(n).AwaitConfiguration(ctx); err != nil {
-		return err
-	}
-	if n.typed.HasRelease15() || time.Since(n.upgraded().Time()) <= n.typed.KeyLifetime() {
-		return routecalls.ErrUpgrading
-	}
-	return nil
-}
-
-// NoteUpgraded implements bridge.Member. It stores the time, because a snapshot may soon replace the entry.
-func (m actorsMember) NoteUpgraded(at time.Time) {
-	stored := m.node.upgraded()
-	if !at.Truncate(time.Second).After(stored.Time()) {
-		return
-	}
-	if err := stored.Record(at); err != nil {
-		m.Logger().Warn("raft: the end of the upgrade is known only until this process ends; check the disk", "error", err)
-	}
-}
-
-func (n *Node) upgraded() *datadir.StoredTime {
-	if n.host != nil {
-		return handle.Open(n.host).Upgraded
-	}
-	return handle.Open(n).upgraded
-}
+// CheckRetry implements routecalls.Target.
+func (actorsMember) CheckRetry() error { return nil }

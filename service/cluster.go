@@ -114,7 +114,7 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 	opts := cluster.Options{
 		Seeds: a.Seeds, SeedName: a.SeedName, LookupHost: a.LookupHost, Admit: a.Admit,
 		Bootstrap: n.Bootstrap, Replicas: a.Voters, DeadAfter: cmp.Or(a.DeadAfter, never),
-		Zone: n.Labels[autopilot.ZoneLabel], Labels: n.Labels, HoldVersion: c.holdVersion != nil,
+		Zone: n.Labels[autopilot.ZoneLabel], Labels: n.Labels,
 		KeepSlowLeader: n.KeepSlowLeader, AllowOverload: n.AllowOverload,
 		Configure: func(_ string, o *node.Options) {
 			own := *n

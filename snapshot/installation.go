@@ -212,10 +212,7 @@ func (in *installation) addManifest(id chunkID, r *reply) error {
 // source has replaced that snapshot, so the leader must announce the current one.
 func (in *installation) checkMeta(m *manifest) error {
 	meta := m.meta()
-	named := in.meta.Configuration
-	// Only release 15 needs this: as a leader, it drops that list from the configuration that it announces.
-	named.Unconfirmed = meta.Configuration.Unconfirmed
-	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration), raft.EncodeConfiguration(named))
+	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration), raft.EncodeConfiguration(in.meta.Configuration))
 	if meta.Last == in.meta.Last && meta.Bytes == in.meta.Bytes && meta.Files == in.meta.Files &&
 		same && meta.Configuration.Index == in.meta.Configuration.Index && !meta.Mark {
 		return nil

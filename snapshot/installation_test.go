@@ -404,28 +404,6 @@ func TestSourceReplaces(t *testing.T) {
 	install(t, from, to, now, nil)
 }
 
-// A leader of release 15 serves the manifest that this release has stored, but announces only the fields that it knows.
-func TestInstallKeepsUnconfirmedAddressesThatTheLeaderOmits(t *testing.T) {
-	files := mem(1)
-	from, to := open(t, files, "from"), open(t, files, "to")
-	meta := metaAt(at(5))
-	meta.Configuration.Unconfirmed = []raft.PeerID{"peer-2"}
-	w, err := from.Create(meta)
-	require.NoError(t, err)
-	stored, err := w.Commit()
-	require.NoError(t, err)
-	announced := stored
-	announced.Configuration.Unconfirmed = nil
-
-	in, err := to.Install(announced)
-	require.NoError(t, err)
-	transfer(t, from, in, nil)
-	installed, err := in.Commit()
-
-	require.NoError(t, err)
-	require.Equal(t, meta.Configuration, installed.Configuration)
-}
-
 // TestCollectRemovesOldInstalls: what is left of an install is removed once a newer snapshot is
 // here.
 func TestCollectRemovesOldInstalls(t *testing.T) {

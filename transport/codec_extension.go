@@ -17,9 +17,6 @@ import (
 //
 // A msgpack body always carries the extension, under its first key. A binary body follows its extension, except if its
 // entries fill the message. Such a body has flagExtensible instead.
-//
-// Only release 15 needs the decoder to accept other binary bodies without an extension. It sends them to a peer that it has
-// not heard lately.
 const (
 	// flagExtensible announces that the sender can decode fields added after protocol revision 0. It is a bit in the
 	// flags of an AppendEntries, a Heartbeat, or their replies.

@@ -70,12 +70,6 @@ func (r *Registry) Cluster() (string, bool) {
 	return r.cluster, r.pinned
 }
 
-// outdatedServer has a form of [Server].Serve that release 15 accepted. A handler with that form still compiles, because
-// Server is optional.
-type outdatedServer interface {
-	Serve(ctx context.Context, from raft.PeerID, request []byte) ([]byte, error)
-}
-
 // Register implements [Transport].
 func (r *Registry) Register(m Member, h Handler) error {
 	if err := m.Group.Validate(); err != nil {
@@ -83,10 +77,6 @@ func (r *Registry) Register(m Member, h Handler) error {
 	}
 	if err := m.ID.Validate(); err != nil {
 		return err
-	}
-	if _, ok := h.(outdatedServer); ok {
-		return fmt.Errorf("transport: register group %s: the handler %T would get no requests: give its method Serve the "+
-			"signature of transport.Server", m.Group, h)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -63,7 +63,7 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if c.Keyed {
 		return m.doOnce(ctx, to, c, o, result)
 	}
-	return m.attempt(ctx, to, c, o, result)
+	return m.send(ctx, to, c, o, result)
 }
 
 // argumentBuffer holds an encoded argument during a call, unless the argument is larger. No log entry refers to it.
@@ -71,15 +71,15 @@ type argumentBuffer [1024]byte
 
 var argumentBuffers = sync.Pool{New: func() any { return new(argumentBuffer) }}
 
-func (m *method) attempt(ctx context.Context, to Target, c wire.Envelope, o DoOption, result any) error {
-	if o.expires != 0 {
-		return m.attemptExpiring(ctx, to, c, o, result)
-	}
-	return m.send(ctx, to, c, o, result)
-}
+// errNeedsExpiry is the answer to a command whose sender has left out its key's expiry, once the group has applied any command
+// with an expiry. Otherwise a retry without the expiry could run a second time, after its key was forgotten.
+var errNeedsExpiry = fmt.Errorf("%w: the group was upgraded while the command was on its way", raft.ErrVersion)
 
 // send encodes the command, and proposes it.
 func (m *method) send(ctx context.Context, to Target, c wire.Envelope, o DoOption, result any) error {
+	// Members compare the expiry with the log entry's timestamp, not with their clocks. So they all agree, also in a replay, and
+	// a command never runs after its key was forgotten.
+	c.Expires = o.expires
 	var gate []node.ApplyOption
 	if m.since > 0 {
 		gate = append(gate, node.NeedsVersion(m.since))
@@ -104,7 +104,7 @@ func (m *method) doOnce(ctx context.Context, to Target, c wire.Envelope, o DoOpt
 	if routerOf(to) != nil {
 		unanswered = unansweredByGroup
 	}
-	err := m.attempt(ctx, to, c, o, result)
+	err := m.send(ctx, to, c, o, result)
 	if !unanswered(err) {
 		return err
 	}
@@ -115,7 +115,7 @@ func (m *method) doOnce(ctx context.Context, to Target, c wire.Envelope, o DoOpt
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		select {
 		case <-time.After(pause):
-			err = m.attempt(ctx, to, c, o, result)
+			err = m.send(ctx, to, c, o, result)
 		case <-ctx.Done():
 			return withOutcome(err, earlier, ctx.Err())
 		}

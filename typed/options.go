@@ -30,8 +30,6 @@ type options struct {
 	// codec holds the functions that were passed to [Codec]. It is nil if the application uses the default encoding.
 	codec            *wire.Codec
 	atomic, isolated bool
-	// requiresAtomic is true if [Atomic] was passed.
-	requiresAtomic bool
 
 	replaces []predecessor
 	fallback *fallback

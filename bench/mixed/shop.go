@@ -19,7 +19,7 @@ type order struct {
 const customers, pageSize = 1000, 100
 
 var (
-	app        = typed.New[shop](option)
+	app        = typed.New[shop](typed.Isolated())
 	_          = typed.Index[string](app, "receipt", orders, "Receipt", typed.Unique())
 	byCustomer = typed.Index[int](app, "customer", orders, "Customer")
 

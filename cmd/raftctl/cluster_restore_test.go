@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
@@ -293,35 +291,6 @@ func writeOldBackup(t *testing.T, file string, entries raft.Index) {
 		return err
 	})
 	require.NoError(t, err)
-}
-
-// A cluster whose directory has version 1 does not offer to stage a group.
-func TestRestoreIntoAClusterInFormat1(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := virtualSite(t, "shop", 1, "n1")
-		want := s.fill("a", "b")
-		file := filepath.Join(t.TempDir(), "shop")
-		ctl(t, 0, "backup", file)
-		ctl(t, 0, "delete-group", "a", "--yes")
-		s.overwrite("b", "a mistake")
-		routes := admin.ClusterHandler(s.up["n1"])
-		s.before.Store(new(func(w http.ResponseWriter, r *http.Request) bool {
-			switch r.URL.Path {
-			case "/raft/cluster/stage", "/raft/cluster/reserve":
-				http.NotFound(w, r)
-			case "/raft/cluster/groups":
-				answer := httptest.NewRecorder()
-				http.StripPrefix("/raft", routes).ServeHTTP(answer, r)
-				w.Header().Set("Content-Type", "application/json")
-				_, _ = io.WriteString(w, strings.Replace(answer.Body.String(), `"stages"`, `"other"`, 1))
-			default:
-				return false
-			}
-			return true
-		}))
-		require.Contains(t, ctl(t, 0, "restore", file, "--hold=false", "--yes"), "keep the clients away")
-		require.Equal(t, want, s.notes())
-	})
 }
 
 func TestRestoreStatesTheSizeOfTheBackup(t *testing.T) {

@@ -134,7 +134,7 @@ type settings struct {
 	Snapshot   node.SnapshotPolicy
 	Version    uint32
 
-	Witness, Bolt, InMemory, RememberCommit, Strict, HoldVersion bool
+	Witness, Bolt, InMemory, RememberCommit, Strict bool
 	// Existing is the data that the program fills its state machine with before the start.
 	Existing []string
 }
@@ -293,7 +293,7 @@ func (f *fleet) startHost(id raft.PeerID, s *settings, p *running) (err error) {
 		HeartbeatInterval: 300 * time.Millisecond, Logger: logtest.Logger(f)}
 	if s.Layer == onCluster {
 		p.cluster, err = cluster.Start(context.Background(), h, marksApp, cluster.Options{
-			Seeds: s.Seeds, Admit: autopilot.AdmitAll, Bootstrap: s.Bootstrap, DeadAfter: time.Minute, HoldVersion: s.HoldVersion,
+			Seeds: s.Seeds, Admit: autopilot.AdmitAll, Bootstrap: s.Bootstrap, DeadAfter: time.Minute,
 			Configure: func(_ string, o *node.Options) { o.Snapshot, o.ArchiveAge = s.Snapshot, s.ArchiveAge },
 		})
 		if err == nil {

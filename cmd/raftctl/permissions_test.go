@@ -295,14 +295,6 @@ func (f *fleet) bootstrapWithoutOldSeeds() {
 	f.restoreOldest()
 }
 
-// holdVersion replaces the cluster with one whose processes have the option HoldVersion.
-func (f *fleet) holdVersion() {
-	f.configure(func(s *settings) { s.HoldVersion = true })
-	f.loseAllDisks()
-	f.check()
-	f.backUp()
-}
-
 // keepReplica lets the retired process n3 return with a replica of a group whose name has been used again. It returns that
 // replica's group ID.
 func (f *fleet) keepReplica() raft.GroupID {
@@ -648,7 +640,7 @@ var permissions = []permission{
 		f.addEmptyN2AndN3()
 	}},
 
-	// AUTOPILOT, TUTORIAL and HELM_TROUBLESHOOTING.
+	// AUTOPILOT, TUTORIAL and KUBERNETES.
 	{name: "keep one seed", layer: onPilots, use: (*fleet).keepOneSeed},
 	{name: "recover a survivor whose seeds have founded a group", layer: onPilots, isSample: true, use: func(f *fleet) {
 		f.keepOneSeed()
@@ -809,12 +801,6 @@ var permissions = []permission{
 		f.configure(func(s *settings) { s.Seeds = []string{"n3:7000", "n4:7000", "n5:7000"} })
 		f.start("n3", "n4", "n5")
 		f.ctl("bootstrap")
-	}},
-	{name: "hold the version", layer: onCluster, use: (*fleet).holdVersion},
-	{name: "stop holding the version", layer: onCluster, use: func(f *fleet) {
-		f.holdVersion()
-		f.configure(func(s *settings) { s.HoldVersion = false })
-		f.rollingRestart()
 	}},
 	{name: "empty a process that keeps a replica", layer: onCluster, use: func(f *fleet) {
 		f.keepReplica()

@@ -318,7 +318,7 @@ func TestSameRestoreWithoutATemporaryDirectory(t *testing.T) {
 				must(a.node().Backup(g.Context(), &backup))
 				require.Contains(g, backup.String(), `["old","new"]`)
 				g.stop()
-				require.Equal(g, !hasFiles, strings.Contains(log.String(), "through memory"))
+				require.Contains(g, log.String(), "through memory")
 			}
 		})
 	}

@@ -5,7 +5,6 @@ package raft
 import (
 	"io"
 	"os"
-	"reflect"
 
 	jraft "github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -17,13 +16,9 @@ import (
 type scratch struct{ *snapshot.Files }
 
 // newScratch returns an empty store. hashicorp/raft needs no temporary directory, and a container may have only its data
-// volume. So the store is in the first of these that is usable: the temporary directory, the directory of the snapshots, memory.
+// volume. So the store is in memory if the temporary directory is not usable.
 func (s *snapshotStore) newScratch() (scratch, error) {
 	files, err := snapshot.OpenTemp(os.TempDir(), s.owner)
-	if store, ok := s.store.(*FileSnapshotStore); ok && err != nil {
-		// The store has no method that returns its directory.
-		files, err = snapshot.OpenTemp(reflect.ValueOf(store).Elem().FieldByName("path").String(), s.owner)
-	}
 	if err != nil {
 		s.owner.Logger.Warn("raft: a backup is copied through memory; to save that memory, set TMPDIR to a writable directory", "error", err)
 		files, err = snapshot.OpenMemory(s.owner)

@@ -48,7 +48,6 @@ func configure(args []string) (_ *service.Config, err error) {
 		Name: "kv", HTTP: "127.0.0.1:8201", RequestTimeout: requestTime, Authorize: authorize,
 		Node: node.Options{Dir: "data", Version: versionAppend},
 	})
-	flags.Var(flags.Lookup("hold-version").Value, "version", "the same as --hold-version")
 	flags.Lookup("addr").Usage = "`host:port` for other members (default as in --peers)"
 	peers := flags.String("peers", "", "instead of --seeds: the first members, `id=host:port,...`")
 	flags.BoolFunc("bootstrap", "bootstrap a group if --dir is empty: only for the first start with --peers; "+

@@ -119,7 +119,7 @@ func TestLongUnattended(t *testing.T) {
 		p := &process{http: addrs[5+i], args: []string{"member", "--id", id, "--addr", addrs[i],
 			"--http", addrs[5+i], "--dir", t.TempDir(), "--bootstrap", "--seeds", strings.Join(addrs[:5], ","),
 			"--expect=3", "--admit=kv-*", "--dead-after=3s", "--election-timeout=300ms",
-			"--verify=1s", "--version=0"}}
+			"--verify=1s", "--hold-version=0"}}
 		p.start(t)
 		members[id], all = p, append(all, p)
 	}

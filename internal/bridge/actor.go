@@ -18,8 +18,6 @@ type Warning struct{ Kind, Text string }
 type Member interface {
 	// Target stands for the table of keys of package typed.
 	routecalls.Target
-	// NoteUpgraded records the time at which the group's last member of release 15 was upgraded or removed.
-	NoteUpgraded(time.Time)
 	// Node returns the *node.Node that runs the state machine. This package can't import that type.
 	Node() any
 	// Group returns the ID of the member's group.

@@ -89,21 +89,3 @@ func TestMemberOfTooOldAReleaseIsRefused(t *testing.T) {
 		require.Equal(t, accepted, b.leader == "a")
 	}
 }
-
-// Release 15 sends no envelope to a peer that it has not heard lately. Such a heartbeat decodes as from revision 1.
-func TestFirstHeartbeatOfRelease15IsAnswered(t *testing.T) {
-	c := newCluster(t, "a", "b", "c")
-	a, b := c.elect("a"), c.member("b")
-	asked := false
-	c.lose = func(m *raft.Message) bool {
-		asked = asked || (m.From == "b" && only[*message.Hello](m))
-		return false
-	}
-	b.Receive(c.now, raft.Message{
-		Cluster: "test", Group: "g", From: "a", To: "b", Term: a.term(), Body: &message.Heartbeat{Round: 1},
-		Envelope: envelope.Envelope{Understands: envelope.Revision1},
-	})
-	b.pump()
-	c.settle()
-	require.True(t, asked)
-}

@@ -26,7 +26,7 @@ func (c *Core) describeLog(b *message.RequestVote) *message.RequestVote {
 		return b
 	}
 	b.Last, b.Recovered, b.LedUnder = c.log.LastLed(), true, c.log.LedUnder()
-	// Only release 15 needs the extra index. A recovered voter of that release votes only for a longer log than its own.
+	// The extra index is a part of the wire format. Every voter subtracts it again; see discountRecoveries.
 	if !b.Pre {
 		b.Last.Index++
 	}

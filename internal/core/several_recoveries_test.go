@@ -98,7 +98,7 @@ func TestLateVotesElectNoRecoveredSurvivor(t *testing.T) {
 	require.Equal(t, []string{"x", "y"}, late.commands())
 }
 
-// A recovered voter of release 15 grants a real vote only for a log that is longer than its own was before its recovery.
+// Voters of other releases subtract that entry, so it is a part of the wire format.
 func TestRequestForAVoteCountsTheRecoveryAsOneOldEntry(t *testing.T) {
 	c := recoveredThree(t)
 	c.startAll("a", "b", "c")

@@ -142,7 +142,6 @@ func TestCommandAboveTheLimitIsTaken(t *testing.T) {
 	require.Equal(t, []string{large, large}, b.commands())
 }
 
-// A follower of release 15 does not cut its batches to the leader's lowest limit.
 func TestBatchAboveTheLimitIsTaken(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a, b, own, forwarded := c.elect("a"), c.member("b"), numbered("a", 9), numbered("b", 10)

@@ -1,6 +1,7 @@
 package message_test
 
 import (
+	"bytes"
 	"encoding/hex"
 	"testing"
 
@@ -41,8 +42,8 @@ func FuzzDecodeSession(f *testing.F) {
 	for _, s := range []message.Session{
 		{Op: message.SessionBegin, ID: sessionID}, {Op: message.SessionEnd, ID: sessionID},
 		{Op: message.SessionCommand, ID: sessionID, Number: 3, Answered: 1, Command: []byte("x")},
-		{Op: message.SessionKeyed, ID: message.KeyID("k"), Expires: 7, KeysInUse: true, Command: []byte("x")},
-		{Op: message.SessionKeyed, ID: message.KeyID("k"), KeysInUse: true, Request: message.RequestHash("k", nil)},
+		{Op: message.SessionKeyed, ID: message.KeyID("k"), Expires: 7, Command: []byte("x")},
+		{Op: message.SessionKeyed, ID: message.KeyID("k"), Request: message.RequestHash("k", nil)},
 	} {
 		f.Add(s.Append(nil))
 	}
@@ -52,6 +53,10 @@ func FuzzDecodeSession(f *testing.F) {
 			require.Zero(t, s)
 			return
 		}
-		require.Equal(t, b, s.Append(nil))
+		want := bytes.Clone(b)
+		if s.Op == message.SessionKeyed {
+			want[25] = 1 // old entries have 0
+		}
+		require.Equal(t, want, s.Append(nil))
 	})
 }

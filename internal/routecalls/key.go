@@ -57,13 +57,8 @@ type Target interface {
 	// KeyTable identifies the table that stores the keys of those commands.
 	KeyTable() Table
 	// CheckRetry returns an error if an earlier attempt of a request may have been applied without its key.
-	CheckRetry(context.Context) error
+	CheckRetry() error
 }
-
-// ErrUpgrading refuses a retry whose first attempt may have reached release 15, which gives a command no key by itself.
-// Only release 15 needs this error.
-var ErrUpgrading = fmt.Errorf("%w: a member runs release 15 of the library, or did so within the lifetime of a key, and that "+
-	"release ignores the key unless the route passes service.Key", callerr.ErrKeyIgnored)
 
 // These errors explain failures that a command with a key of its own would not have.
 var (
@@ -104,12 +99,8 @@ type Turn struct {
 // [Turn.End]. It requires [Request.HasKey].
 func (r *Request) AwaitTurn(ctx context.Context, to Target) (Turn, error) {
 	if r.Client.IsRetry {
-		err := to.CheckRetry(ctx)
-		if errors.Is(err, callerr.ErrKeyIgnored) {
+		if err := to.CheckRetry(); err != nil {
 			return Turn{}, &raft.Error{Op: "apply", Outcome: raft.Unknown, Err: err}
-		}
-		if err != nil {
-			return Turn{}, err
 		}
 	}
 	table := to.KeyTable()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,8 +25,8 @@ type group struct {
 	fence error
 }
 
-func (g *group) KeyTable() Table                  { return Table{Owner: g} }
-func (g *group) CheckRetry(context.Context) error { return g.fence }
+func (g *group) KeyTable() Table   { return Table{Owner: g} }
+func (g *group) CheckRetry() error { return g.fence }
 
 func newRequest() *Request {
 	return &Request{Client: Client{Key: "k", ParseExpiry: func(string) time.Time { return time.Time{} }}}
@@ -142,12 +143,12 @@ func TestARefusalSaysWhetherTheRequestItselfMayHaveUsedTheKey(t *testing.T) {
 	require.ErrorIs(t, end(reused), errOtherCourse)
 }
 
-func TestOnlyAMarkedRetryIsRefusedDuringAnUpgrade(t *testing.T) {
-	g, r := &group{fence: ErrUpgrading}, newRequest()
+func TestOnlyAMarkedRetryIsRefusedByAGroupWithoutKeys(t *testing.T) {
+	g, r := &group{fence: callerr.ErrKeyIgnored}, newRequest()
 	require.NoError(t, r.SendWithKey(t.Context(), g, func(Key) error { return nil }))
 	r.Client.IsRetry = true
 	_, err := r.AwaitTurn(t.Context(), g)
-	require.ErrorIs(t, err, ErrUpgrading)
+	require.ErrorIs(t, err, callerr.ErrKeyIgnored)
 	require.Equal(t, raft.Unknown, raft.OutcomeOf(err))
 }
 

@@ -10,15 +10,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The two lists have the incompatible changes of exported names since the last release, as TestLongAPI prints them. A
-// release empties both.
+// These lists have the incompatible changes since the last release. Those of exported names read as TestLongAPI prints them. A
+// release empties all lists.
 
 // breaks are the changes that can break a program that follows the manual. The changelog gives the step for each.
-var breaks = []string{}
+var breaks = []string{
+	"./cluster.Options.HoldVersion: removed",
+	"./typed.Atomic: removed",
+}
 
 // outsideThePromise are the changes of names that neither the manual nor the examples show, and to which go doc of the
 // shown names does not lead. Such names change freely.
 var outsideThePromise = []string{}
+
+// removedItems are the flags and the fields of JSON that TestLongSurface lets go. The changelog names each.
+var removedItems = surface{
+	"command kv member: --version",
+	"json admin: .reserves=bool", "json cmd/raftctl: .reserves=bool", "json placement: .reserves=bool",
+}
 
 // changedName matches the name that a change is about, without its package or type.
 var changedName = regexp.MustCompile(`(\w+)[:,] `)

@@ -19,8 +19,6 @@ type Pulse struct {
 	Led bool `json:"led,omitempty"`
 	// Version is the application's version on the process.
 	Version uint32 `json:"version,omitempty"`
-	// HasVersion is always true. Only release 15 needs it, which otherwise ignores Version.
-	HasVersion bool `json:"has_version,omitempty"`
 	// Full is true if the process's disk has been full, and still has little room; see room.Keeper.IsFull.
 	Full bool `json:"full,omitempty"`
 }

@@ -265,11 +265,6 @@ func (s *Sender) settle(l *Link, report func(Outcome)) {
 				s.refused, s.queuedBytes = append(s.refused, q), s.queuedBytes+q.bytes()
 				continue
 			}
-			if b.reply.Refused[i] == message.RefusedNot {
-				// Only release 15 needs this check. Its leader may let a command overtake a refused one whose batch awaits a
-				// trial. To send the refused command again would change their order.
-				s.failRefused(report)
-			}
 			report(Outcome{ID: c.id, At: b.reply.At[i], Err: b.reply.Refused[i].Err()})
 		}
 		if s.draining {

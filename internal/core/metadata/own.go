@@ -127,8 +127,7 @@ func (o *Own) StateReplaced(at raft.Index) { o.replacedAt, o.recheckRequested = 
 // RequestRecheck requests a new comparison of the members' state machines, unless this member passed the last one.
 //
 // It does so once for each new state: after a start, and after [Own.StateReplaced]. It does so again if the member's
-// finding ends without a comparison. A removal causes that for a disputed member, and under a leader of release 15 also
-// for a diverged one.
+// finding ends without a comparison. A removal causes that for a disputed member.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

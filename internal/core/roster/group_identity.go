@@ -114,20 +114,15 @@ func (v *View) checkIdentity(m *raft.Message) bool {
 	return false
 }
 
-// withholdsLife reports whether a leader's message has come without its envelope, and so without the group's random ID. A
+// withholdsLife reports whether a leader's entries have left no room for the envelope, and so for the group's random ID. A
 // member that already has a group must then request the ID, and check it before following the leader.
-//
-// Only release 15 needs this for heartbeats, which it sends like that to a peer that it has not heard lately.
 func (v *View) withholdsLife(m *raft.Message) bool {
-	switch b := m.Body.(type) {
-	case *message.Heartbeat:
-	case *message.AppendEntries:
-		if b.Probe == 0 && m.From == v.member.Leader() && m.Term == v.log.Term() {
-			// The leader's identity was already checked, when this member accepted its first AppendEntries of this
-			// term.
-			return false
-		}
-	default:
+	b, ok := m.Body.(*message.AppendEntries)
+	if !ok {
+		return false
+	}
+	if b.Probe == 0 && m.From == v.member.Leader() && m.Term == v.log.Term() {
+		// The leader's identity was already checked, when this member accepted its first AppendEntries of this term.
 		return false
 	}
 	return m.Envelope.Revision == envelope.Revision0 && m.Envelope.Understands > envelope.Revision0 &&

@@ -21,16 +21,11 @@ type StoredTime struct {
 }
 
 // OpenLastBackup reads the time of the last good backup from a data directory, which may be "".
-func OpenLastBackup(dir string) *StoredTime { return openTime(dir, "last-backup") }
-
-// OpenUpgraded reads when the last peer of release 15 was upgraded or removed. Only release 15 needs that time.
-func OpenUpgraded(dir string) *StoredTime { return openTime(dir, "upgraded") }
-
-func openTime(dir, name string) *StoredTime {
+func OpenLastBackup(dir string) *StoredTime {
 	var at time.Time
 	l := &StoredTime{}
 	if dir != "" {
-		l.file = filepath.Join(dir, name)
+		l.file = filepath.Join(dir, "last-backup")
 		text, _ := os.ReadFile(l.file)
 		at, _ = time.Parse(time.RFC3339, string(text))
 	}

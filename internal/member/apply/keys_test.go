@@ -130,7 +130,7 @@ func TestTheResultsOfKeysInMemoryAreBounded(t *testing.T) {
 // These formats never change.
 func TestKeysGolden(t *testing.T) {
 	c := keyed("k", "a")
-	c.Expires, c.KeysInUse = 9000, true
+	c.Expires = 9000
 	id := hex.EncodeToString([]byte("#glTDKakoUPbVOd0"))
 	require.Equal(t, "04"+id+"2823000000000000"+"0100000000000000"+"61", hex.EncodeToString(c.Append(nil)))
 

@@ -38,9 +38,6 @@ func (a *Applier) reportConfiguration(c raft.Configuration) {
 		p.reported = true
 	}
 	a.watcher.OnConfiguration(c.Clone())
-	if a.typed != nil {
-		a.typed.AfterConfiguration(a.time)
-	}
 }
 
 // ResultsAfter returns the encoded session table if it has the result of an entry after the given index, and otherwise

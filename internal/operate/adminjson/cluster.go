@@ -96,7 +96,8 @@ type ClusterGroups struct {
 	Total  int            `json:"total"`          // the number of matching groups on all pages
 	Next   string         `json:"next,omitempty"` // empty on the last page
 	Groups []ClusterGroup `json:"groups"`
-	// Stages is true if all processes support /cluster/reserve and /cluster/stage.
+	// Stages is true if /cluster/reserve and /cluster/stage work. Only release 16 needs it: its raftctl reads the field, and its
+	// processes refuse those routes for a moment after a bootstrap.
 	Stages bool `json:"stages,omitempty"`
 }
 

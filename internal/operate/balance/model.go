@@ -36,8 +36,6 @@ type Process struct {
 
 	// Disk is nil unless the process keeps states on disk.
 	Disk *room.Disk `json:"disk,omitempty"`
-	// Reserves is always true. Only release 15 needs it, which otherwise states no size in a request to start a replica.
-	Reserves bool `json:"reserves,omitempty"`
 
 	// State says whether the operator allows replicas on this process. [Cluster.Heed] sets it.
 	State notice.State `json:"-"`

@@ -60,8 +60,6 @@ type Cluster interface {
 	Delete(ctx context.Context, name string) error
 	// Discard is cluster.Cluster.Discard.
 	Discard(ctx context.Context, name string) error
-	// Stages reports whether all processes support staged groups: hidden groups into which backups are restored.
-	Stages() bool
 	// Reserve sets group names aside for a restore, so that nobody can create an empty group under them before the
 	// restore completes.
 	Reserve(ctx context.Context, names []string) error

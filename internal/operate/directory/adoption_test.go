@@ -108,7 +108,7 @@ func TestCommandsForVersion1LeaveAStateOfVersion1(t *testing.T) {
 	for seed := range uint64(20) {
 		d, r := newTester(t), rand.New(rand.NewPCG(seed, 0))
 		for range 100 {
-			if c := d.randomCommand(r).For(1); c.Version() == 1 {
+			if c := d.randomCommand(r); c.Version() == 1 {
 				_ = d.try(c) // a refusal is a result
 			}
 			require.NotRegexp(t, `^JRDIR \w+ 2|"(found|by_log|reserved)"`, string(d.Image().Encode()))

@@ -49,8 +49,6 @@ func TestOnlyAnEmptyDiskMakesANewProcess(t *testing.T) {
 		d.do(Command{SetState: &SetState{"a", notice.Drained}})
 		require.Equal(t, notice.Drained, join(2, true).State, "the command may be repeated")
 	}
-	first := Command{Join: &Join{Process: Process{ID: "a"}, Empty: true}}.For(1)
-	require.EqualValues(t, 1, first.Version())
 }
 
 func TestOldestDrainIsForgotten(t *testing.T) {

@@ -3,10 +3,11 @@ package directory
 import "slices"
 
 // Version is the newest format version of the directory group's commands and state. Members announce it in
-// node.Options.Version. Only version 1 commands enter the log until all members support this version.
+// node.Options.Version.
 const Version = 2
 
 // LeastVersion is the newest format version that the previous release reads, so no process has to announce it.
+// A command of a later version must be sent with node.NeedsVersion.
 const LeastVersion = 2
 
 // Version returns the format version that a member needs to apply the command. The state's format version is derived
@@ -21,25 +22,4 @@ func (c *Command) Version() uint32 {
 		return 2
 	}
 	return 1
-}
-
-// For returns the command without the optional fields that the given format version lacks. Only release 15 needs such
-// commands, because its processes can keep a directory in format 1.
-func (c Command) For(version uint32) Command {
-	if version < 2 {
-		c.Assign = slices.Clone(c.Assign)
-		for i := range c.Assign {
-			c.Assign[i].Term = 0
-		}
-		if j := c.Join; j != nil {
-			c.Join = &Join{Process: j.Process, Limit: j.Limit}
-		}
-		if d := c.Delete; d != nil {
-			c.Delete = &Delete{Name: d.Name, Created: d.Created}
-		}
-		if c.Claim != nil && c.Claim.Works {
-			c.Adopt, c.Claim = &c.Claim.Adopt, nil
-		}
-	}
-	return c
 }

@@ -109,7 +109,8 @@ func (all *Catalog) Tries(data string) bool {
 }
 
 // controlTypes lists the library's built-in commands, which each member advertises along with the application's
-// commands. Only release 15 needs them there: as a leader, it refuses a built-in command that a member does not list.
+// commands. No member reads them there, but they are a part of the stored format: configurations and checkpoints identify a
+// program by the bytes of its schema, so without them an unchanged program would pass for another one.
 var controlTypes = []pack.Named{{Name: wire.ReleaseName}, {Name: wire.TrimName}}
 
 // typesOf returns the names and types that the schema of a program lists.

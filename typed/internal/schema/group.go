@@ -30,8 +30,6 @@ type Group struct {
 	// release decoded types that wrap a time.Time in the local time zone, instead of with a fixed UTC offset. Calendar
 	// arithmetic can differ between the two, so stored entries must keep the zone with which they were first applied.
 	LocalTimes bool
-	// HasRelease15 is true if a member's schema is below levelRequestKeys. Only release 15 needs it.
-	HasRelease15 bool
 
 	// schemas lists the members' programs, the oldest first.
 	schemas []raft.Schema
@@ -51,8 +49,7 @@ func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	g := &Group{
 		Version: uint64(c.Version), Life: c.Life, Recovery: c.Recovery, Others: all.othersIn(&full, self),
 		Unguarded: all.CheckGuard(c.Schemas), Zeros: digestZeros(agreed),
-		HasRelease15: !all.allAtLeast(&full, levelRequestKeys),
-		schemas:      full.Schemas, prevails: all.tally(&full).prevails(),
+		schemas: full.Schemas, prevails: all.tally(&full).prevails(),
 	}
 	g.Unfilled, g.PartlyFilled = all.unfilledIndexes(&full)
 	if self == "" {

@@ -21,6 +21,7 @@ const (
 	// levelWitnesses means that the members don't take a witness for a member that has not reported its schema.
 	levelWitnesses
 	// levelRequestKeys means that the member gives the idempotency key of an HTTP request to each command without a key.
+	// Release 16 refuses the retries of a request beside a member below this level.
 	levelRequestKeys
 
 	ownLevel = levelRequestKeys

@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -36,8 +35,6 @@ type clusterRestore struct {
 	names      map[raft.GroupID]string
 	existing   map[string]adminjson.ClusterGroup // by name
 	unfinished map[string]bool                   // the names whose restore is unfinished
-	// stages is true if the cluster can restore a backup into a hidden group, and then swap that group in.
-	stages bool
 	// directoryHasQuorum is true if the directory group had a quorum when it listed the groups. If not, the list may be
 	// stale, and may miss unfinished restores.
 	directoryHasQuorum bool
@@ -95,15 +92,8 @@ func (t *restorer) restoreCluster(
 	if !flags.yes {
 		return t.output.Planned(r.plan(b, isNew))
 	}
-	if r.replace && !r.stages && len(r.existing) > 0 {
-		return cli.Failed(errors.New("the cluster can't replace groups until all its processes have answered, and none holds its version"),
-			"start the processes that are down, finish the upgrade, or leave --replace out")
-	}
 	absent := r.absent()
-	if len(absent) > 0 && !r.stages {
-		fmt.Fprintln(t.output.Messages, "warning: a process has never answered, or holds its version, so a "+
-			"group is empty until it is restored: keep the clients away")
-	} else if err := r.reserve(ctx, absent); err != nil {
+	if err := r.reserve(ctx, absent); err != nil {
 		return err
 	}
 	if b.Archive != nil {
@@ -184,14 +174,14 @@ func (r *clusterRestore) match(
 }
 
 // look fetches the cluster's list of groups. If the cluster was just bootstrapped (founded is true), look also waits
-// for it to enable restores into hidden replacement groups.
+// for it to enable restores into hidden replacement groups. Only a cluster of release 16 needs that wait.
 func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 	list, err := r.Groups(ctx, url.Values{})
 	for end := time.Now().Add(remote.AnswerTime); founded && err == nil && !list.Stages &&
 		time.Now().Before(end) && remote.Sleep(ctx, remote.ConfirmPause); {
 		list, err = r.Groups(ctx, url.Values{})
 	}
-	r.stages, r.directoryHasQuorum, r.existing = list.Stages, list.Quorum, map[string]adminjson.ClusterGroup{}
+	r.directoryHasQuorum, r.existing = list.Quorum, map[string]adminjson.ClusterGroup{}
 	r.unfinished = map[string]bool{}
 	for _, g := range list.Groups {
 		if hasProblem(g, adminjson.Restoring) {
@@ -272,10 +262,6 @@ func (r *clusterRestore) confirm(ctx context.Context, g adminjson.ClusterGroup) 
 func (r *clusterRestore) target(
 	ctx context.Context, name string, last raft.Index, bytes int64,
 ) (g adminjson.ClusterGroup, staged bool, err error) {
-	if !r.stages {
-		g, err = r.Create(ctx, name)
-		return g, false, err
-	}
 	old, exists := r.existing[name]
 	// Reuse the existing group if possible. Don't if an earlier restore is unfinished, because that restore may still
 	// replace the group.
