@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/extension"
 )
 
 // pinned is a Saver that is written as late as possible, which exposes a Saver that reads what later calls change.
@@ -151,7 +152,7 @@ func (s unpaced) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 
 // Losses forwards the warnings of a typed state's Saver, which the member logs.
 func (s unpaced) Losses() []string {
-	if inspected, ok := s.Saver.(interface{ Losses() []string }); ok {
+	if inspected, ok := s.Saver.(extension.LossReporter); ok {
 		return inspected.Losses()
 	}
 	return nil

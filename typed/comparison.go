@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/store"
 )
 
-// HasStableDigest implements bridge.Machine.
+// HasStableDigest implements extension.Machine.
 func (m describer) HasStableDigest() bool {
 	return !m.app.state.SavesItself() && !m.app.state.HasUserEncoding()
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/extension"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -14,7 +14,7 @@ import (
 // The member goes on, because the command is in no log, and its changes are undone. The error is not final, because the
 // machine may recover, or another member may lead. Nor does the error say that the command's key is unused: an earlier attempt
 // may have passed its trial, and still be in flight.
-func (r *runner) refuseDiskResult(command *method, result *bridge.DiskResultError) error {
+func (r *runner) refuseDiskResult(command *method, result *extension.DiskResultError) error {
 	if r.logger != nil {
 		if unlogged, ok := command.diskResults.admit(time.Now()); ok {
 			r.logger().Warn("typed: a command has returned an error of this member's disk or operating system on trial, and was refused",

@@ -17,6 +17,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/extension"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -159,10 +160,10 @@ func TestNewCommandWithAnErrorOfTheMachineIsRefusedAndLeavesNoTrace(t *testing.T
 func TestEntryInFlightWithAnErrorOfTheMachineVoidsTheTrial(t *testing.T) {
 	app := newFolderApp(func(file int) error { return []error{errNoFiles, nil}[file] })
 
-	err := bridge.MachineOf(app.NewMachine()).Try(bridge.TrialOptions{}, func(trial bridge.Trial) {
+	err := bridge.MachineOf(app.NewMachine()).Try(extension.TrialOptions{}, func(trial extension.Trial) {
 		trial.Replay(raft.Entry{Term: 1, Index: 1, Data: app.add.Encode(0)})
 		_, _ = trial.Try(raft.Entry{Term: 1, Index: 2, Data: app.add.Encode(1)}, 1<<20, false)
 	})
 
-	require.ErrorAs(t, err, new(*bridge.DiskResultError))
+	require.ErrorAs(t, err, new(*extension.DiskResultError))
 }

@@ -11,7 +11,7 @@ import (
 	"weak"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/extension"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -58,7 +58,7 @@ type machineClaim struct {
 	records []*machineRecord
 	// schema and checkCommand are the results of Owner.AttachMachine.
 	schema       string
-	checkCommand bridge.CheckCommand
+	checkCommand extension.CheckCommand
 	// needsLoad is set if the state machine is not empty, so that the start must replace its state.
 	needsLoad bool
 	// applier is nil until the start loads the state. loadedUpTo is its result of Given after that load.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/extension"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -98,7 +99,7 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (meta raft.
 	if err := s.fill(w, cut, p); err != nil {
 		return meta, false, err
 	}
-	if inspected, ok := cut.Saver.(interface{ Losses() []string }); ok {
+	if inspected, ok := cut.Saver.(extension.LossReporter); ok {
 		for _, loss := range inspected.Losses() {
 			s.log.Warn("raft: the state would be another one after a restart", "cause", loss)
 		}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/extension"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -131,7 +131,7 @@ func (s *series) take(entries []raft.Entry) []raft.Entry {
 
 // lend returns the entries for fsm.Batch. A state machine of the program's own may sort or filter them, so it gets a copy.
 func (a *Applier) lend(commands []raft.Entry) []raft.Entry {
-	if _, isTyped := a.machine.(bridge.Machine); isTyped {
+	if _, isTyped := a.machine.(extension.Machine); isTyped {
 		return commands
 	}
 	a.series.lent = append(a.series.lent, commands...)
