@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -417,33 +415,6 @@ func TestIncompleteBackupBreaksTheConnection(t *testing.T) {
 	})
 }
 
-// pipes is a network of one server, in memory, because sockets don't know virtual time.
-type pipes struct {
-	net.Listener
-	conns chan net.Conn
-	once  sync.Once
-}
-
-func (p *pipes) Accept() (net.Conn, error) {
-	if c, ok := <-p.conns; ok {
-		return c, nil
-	}
-	return nil, net.ErrClosed
-}
-
-func (p *pipes) Close() error {
-	p.once.Do(func() { close(p.conns) })
-	return nil
-}
-
-func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
-
-func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
-	client, server := net.Pipe()
-	p.conns <- server
-	return client, nil
-}
-
 // slowBody is a body that takes its time.
 type slowBody struct {
 	io.Reader
@@ -459,16 +430,10 @@ func TestChangesOutlastTheTimeLimitsOfTheServer(t *testing.T) {
 	withGroup(t, func(t *testing.T, g *rafttest.Group) {
 		saved := backup(t, g.Node("n1"), "")
 		const limit = time.Second
-		listener := &pipes{conns: make(chan net.Conn)}
-		server := http.Server{
-			Handler: admin.Handler(g.Node("n1"), anybody), ReadTimeout: limit, WriteTimeout: limit,
-		}
-		go func() { _ = server.Serve(listener) }()
-		defer server.Close()
-		client := http.Client{Transport: &http.Transport{DialContext: listener.dial}}
-		defer client.CloseIdleConnections()
+		server := httptest.NewTestServer(t, admin.Handler(g.Node("n1"), anybody))
+		server.Config.ReadTimeout, server.Config.WriteTimeout = limit, limit
 
-		r, err := client.Post("http://n1/restore", "", slowBody{bytes.NewReader(saved), 2 * limit})
+		r, err := server.Client().Post("http://n1/restore", "", slowBody{bytes.NewReader(saved), 2 * limit})
 		require.NoError(t, err)
 		defer r.Body.Close()
 		text, err := io.ReadAll(r.Body)

@@ -175,8 +175,7 @@ func (s *simulatedService) writeUnderFaults(chance *rand.Rand) {
 			s.set(member, b)
 		}
 		writes.Go(s.write)
-		time.Sleep(1 + time.Duration(chance.Int64N(int64(leaderPatience))))
-		synctest.Wait()
+		synctest.Sleep(1 + time.Duration(chance.Int64N(int64(leaderPatience))))
 	}
 	writes.Wait()
 }

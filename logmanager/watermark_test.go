@@ -40,8 +40,7 @@ func whileRunning(t *testing.T, test func(r *running)) {
 			r.BoundedStore, err = r.start(r.files)
 			require.NoError(t, err)
 			defer r.Close()
-			time.Sleep(3 * time.Second) // the next segment is ready
-			synctest.Wait()
+			synctest.Sleep(3 * time.Second) // the next segment is ready
 			test(r)
 		})
 	}
@@ -80,8 +79,7 @@ func TestDamageToTheLastBlockIsNoticed(t *testing.T) {
 		whileRunning(t, func(r *running) {
 			r.appendEvery(pause, 65) // they end in the second block
 			if pause == 0 {
-				time.Sleep(2 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(2 * time.Second)
 			}
 			last, err := r.lastAfterDamage(8192)
 			require.NoError(r, err, "no batch is there")
@@ -106,8 +104,7 @@ func TestWatermarkOfAnIdleLogFails(t *testing.T) {
 	whileRunning(t, func(r *running) {
 		r.appendEvery(0, 3)
 		r.files.Fail(vfs.OpSyncData, 1, syscall.EIO)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		require.Equal(r, 1, bytes.Count(r.said.Bytes(), []byte("check the disk")))
 		r.appendEvery(2*time.Second, 1)
 		_, err := r.lastAfterDamage(512)
@@ -119,8 +116,7 @@ func TestRoomOfAnIdleLogFollowsTheDisk(t *testing.T) {
 	whileRunning(t, func(r *running) {
 		for _, free := range []int64{1 << 30, 200 << 20, 2 << 30} {
 			r.files.SetSpace(free)
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			require.InDelta(r, free/2, r.Room(), 1<<20)
 		}
 	})

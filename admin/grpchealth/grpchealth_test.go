@@ -77,8 +77,7 @@ func TestClientsFollowTheLeader(t *testing.T) {
 		client.Connect()
 		// callsReachTheLeader waits until the group and the client have settled, and returns the leader.
 		callsReachTheLeader := func() raft.PeerID {
-			time.Sleep(5 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(5 * time.Second)
 			leader := nodes["n1"].Status().Leader.ID
 			for range peers { // once may be chance
 				var header metadata.MD

@@ -172,8 +172,7 @@ func run(t *testing.T, l library, scenario func(*testGroup)) (seen []string) {
 }
 
 func settle() {
-	time.Sleep(12 * time.Second) // hashicorp/raft retries a follower after up to 10 s
-	synctest.Wait()
+	synctest.Sleep(12 * time.Second) // hashicorp/raft retries a follower after up to 10 s
 }
 
 func (g *testGroup) see(values ...any) { g.seen = append(g.seen, fmt.Sprintln(values...)) }

@@ -310,8 +310,7 @@ func fillDisk(t *testing.T, n int, getsRoom bool) (wasFull bool) {
 		}
 		done <- err
 	}()
-	time.Sleep(5 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(5 * time.Second)
 
 	isWaiting := len(done) == 0
 	if isWaiting && len(opened) > 0 {
@@ -385,8 +384,7 @@ func TestCompactionWithoutRoomGivesItsOutputBackAndPauses(t *testing.T) {
 			done <- err
 		}()
 
-		time.Sleep(5 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Minute)
 		require.Empty(t, done, "commits must wait while compactions are behind")
 		require.True(t, s.IsFull())
 		require.InDelta(t, 14, fs.attempts.Load(), 2)

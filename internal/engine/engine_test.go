@@ -126,8 +126,7 @@ func TestReadIsChargedWhileItRunsAndShortenedToTheBudget(t *testing.T) {
 		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1, MaxBytes: wanted}, budget) }
 		running, queued := play(e, "slow", fetch), play(e, "g", fetch)
 		require.EqualValues(t, wanted, budget.Used(), "a request in the queue holds no memory")
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		require.Len(t, running.fetched[0].Data, wanted)
 		require.Len(t, queued.fetched[0].Data, wanted)
 		require.Zero(t, budget.Used())

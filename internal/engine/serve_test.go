@@ -41,8 +41,7 @@ func TestServeRunsTheTurnInTheCallingGoroutine(t *testing.T) {
 		m.slot.Serve(m.input)
 		require.EqualValues(t, 1, m.turns.Load())
 		synctest.Wait()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		require.EqualValues(t, 2, m.turns.Load(), "the deadline is kept")
 
 		for round := range int64(500) {

@@ -298,8 +298,7 @@ func TestAutopilotWorksWhileItsLoggerIsBlocked(t *testing.T) {
 
 		require.NoError(t, pilots[2].Stop(within(t, time.Minute)))
 		launch(3)
-		time.Sleep(2 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Minute)
 		members := pilots[0].Node().Status().Configuration
 		require.True(t, members.IsVoter("n3") && !members.IsVoter("n2"), "%v", members)
 		require.NotEmpty(t, blockage(pilots[0].Node().Health()))
