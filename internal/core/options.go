@@ -16,8 +16,28 @@ import (
 // This file has the settings of a member, those that can change while it runs, and the durations
 // that derive from them.
 
+// NodeOptions are the [Options] that reach the core unchanged from package node.
+type NodeOptions struct {
+	// FollowerCommit makes a leader let its followers commit the commands that they forward; see follower_commit.go.
+	FollowerCommit bool
+	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
+	LeaseReads bool
+	// ClockDrift is the clock error that leases tolerate, as a fraction of the lease's duration. The default is 0.1.
+	ClockDrift float64
+
+	Replication replicator.Limits
+
+	MaxCommandBytes int
+	// MaxEntryBytes, if nonzero, is the size of the largest encoded entry that a message can carry.
+	MaxEntryBytes int
+	// MaxPendingBytes limits the total size of commands in progress. A command counts while it is forwarded to the
+	// leader, and from its append until it is durable and applied.
+	MaxPendingBytes int64
+}
+
 // Options are the settings of one member. All durations and limits must be positive.
 type Options struct {
+	NodeOptions
 	roster.Identity
 	metadata.Settings
 
@@ -46,13 +66,6 @@ type Options struct {
 	// CommandCost, if set, estimates the running time of a command that waits for its trial; see trial_queue.go.
 	CommandCost func(message.Command) time.Duration
 
-	// FollowerCommit makes a leader let its followers commit the commands that they forward; see follower_commit.go.
-	FollowerCommit bool
-	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
-	LeaseReads bool
-	// ClockDrift is the clock error that leases tolerate, as a fraction of the lease's duration. The default is 0.1.
-	ClockDrift float64
-
 	Speed SpeedOptions
 
 	// Seed seeds the random election jitter.
@@ -61,14 +74,6 @@ type Options struct {
 	// index requests and clock readings from those of an earlier process.
 	StartNonce uint64
 
-	Replication replicator.Limits
-
-	MaxCommandBytes int
-	// MaxEntryBytes, if nonzero, is the size of the largest encoded entry that a message can carry.
-	MaxEntryBytes int
-	// MaxPendingBytes limits the total size of commands in progress. A command counts while it is forwarded to the
-	// leader, and from its append until it is durable and applied.
-	MaxPendingBytes int64
 	// MaxApplyBytes limits the entries that were passed to the state machine but are not yet applied.
 	MaxApplyBytes int
 	// MinFetchBytes is the size below which the reads for the state machine are not split into overlapping parts.
