@@ -130,7 +130,8 @@ func (g *diskGroup) skipUnder(leader, restorer *member) {
 	for _, pair := range [][2]*member{{leader, ahead}, {ahead, restorer}} {
 		file := filepath.Join(g.t.TempDir(), "backup")
 		pair[0].operate(leader.version, "backup", file)
-		pair[1].operate(restorer.version, "restore", "--hold=false", "--yes", file)
+		// The raftctl of release 16 does not pass --hold=false on to the member.
+		pair[1].operate(g.new, "restore", "--hold=false", "--yes", file)
 	}
 	ahead.shutDown()
 	g.verify()

@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/contrib/pebblestate"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -175,5 +178,11 @@ func copyState(from, to *node.Node) {
 	readPage(from, Listing{})
 	var backup bytes.Buffer
 	until(func() error { backup.Reset(); _, err := from.Backup(ctx, &backup); return err })
-	until(func() error { return to.Restore(ctx, bytes.NewReader(backup.Bytes())) })
+	// Unlike node.Act, the route can say in every release that the backup may act in another group.
+	routes := admin.Handler(to, admin.WithAuthorize(func(*http.Request) error { return nil }))
+	until(func() error {
+		w := httptest.NewRecorder()
+		routes.ServeHTTP(w, httptest.NewRequest("POST", "/restore?hold=false", bytes.NewReader(backup.Bytes())))
+		return expect(w.Code == http.StatusOK, "the restore fails: %s", w.Body)
+	})
 }
