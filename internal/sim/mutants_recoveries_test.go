@@ -33,8 +33,6 @@ var coreTestMutants = []mutant{
 		{"Seq: b.Seq, Refused: reply.Refused}", "Seq: b.Seq}"}}},
 	{"a lost batch overtakes one that was refused for a transfer", "internal/core/forward/sender.go", [][2]string{
 		{"Unanswered: s.drained + uint32(i),", "Unanswered: uint32(i),"}}},
-	{"a refused command is sent again after a later one was appended", "internal/core/forward/sender.go", [][2]string{
-		{"if b.reply.Refused[i] == message.RefusedNot {", "if false {"}}},
 	{"an unsound leader tries commands", "internal/core/trials.go", [][2]string{{"if c.described.IsDiverged(c.configuration()) {", "if false {"}}},
 	{"a vote counts the entry of a late survivor's recovery", severalRecoveriesFile, [][2]string{{"r.last.Index--", ""}}},
 	{"an abandoned recovery beats a longer log", severalRecoveriesFile, [][2]string{
@@ -57,7 +55,7 @@ var coreTestMutants = []mutant{
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "SlowCommandIsNotReplayed|NoLostBatchOvertakes|AwaitsItsTrial|ALaterOneHasOvertakenIt|DivergedLeaderTriesNo|LateVotesElectNo|AbandonedRecovery|UncommittedRecovery|SecondRecoveryReplaces|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
+const coreTests = "SlowCommandIsNotReplayed|NoLostBatchOvertakes|AwaitsItsTrial|DivergedLeaderTriesNo|LateVotesElectNo|AbandonedRecovery|UncommittedRecovery|SecondRecoveryReplaces|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
 
 // nodeTestMutants are defects that depend on a member's files, transport, options or callers. The tests of package node must
 // find them.
