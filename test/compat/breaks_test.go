@@ -21,7 +21,13 @@ var breaks = []string{
 
 // outsideThePromise are the changes of names that neither the manual nor the examples show, and to which go doc of the
 // shown names does not lead. Such names change freely.
-var outsideThePromise = []string{}
+var outsideThePromise = []string{
+	"./ballotbox.Box: removed",
+	"./logmanager.NewTail: removed",
+	"./logmanager.Tail: removed",
+	"./replicator.New: changed from func(github.com/jraft-go/jraft/raft.PeerID, github.com/jraft-go/jraft/raft.Index, Limits, time.Duration, time.Duration) *Progress to func(Member, github.com/jraft-go/jraft/raft.PeerID, Limits, uint32, bool) Replicator",
+	"./replicator.Progress: removed",
+}
 
 // removedItems are the flags and the fields of JSON that TestLongSurface lets go. The changelog names each.
 var removedItems = surface{
