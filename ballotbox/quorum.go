@@ -1,8 +1,8 @@
 // Package ballotbox does the quorum arithmetic of Raft. A program that runs members does not need to import it: start
 // with package node.
 //
-// Each member has one [BallotBox]. Whenever the leader's LogManager has synced a write's entry, or a Replicator learns
-// that its follower has, [BallotBox.Count] checks whether a majority now has the entry, and then raises the commit index.
+// Each member has one [BallotBox]. Whenever the leader's LogManager learns that its store has synced a write's entry, or a Replicator
+// learns that its follower has, Core.countCommit calls [BallotBox.Count]. That raises the commit index if a majority has the entry.
 // The BallotBox calls nothing itself: Core.dispatchCommitted in internal/core hands out the committed entries. Package
 // fsm comes next, whose StateMachine applies them.
 //

@@ -3,9 +3,9 @@
 // result of [OpenDir] or [OpenMemory], a store from logmanager/boltlog, or your own. The rest of the package serves
 // other packages of this module.
 //
-// Each member has one [LogManager]. It appends a write's entry to the log in memory, collects the changes into a [Write]
-// for the store to sync, and tracks which entries are durable. Package replicator comes next, and sends the entry to the
-// followers while the store is still writing it.
+// Each member has one [LogManager]. [LogManager.Append] adds a write's entry to the log in memory, and [LogManager.TakeWrite]
+// collects the changes into a [Write]. internal/engine/writer.go has the store sync it, and [LogManager.Written] then records
+// which entries are durable. Package replicator comes next, and sends the entry to the followers while the store is still writing it.
 //
 // [Segments] keeps the logs and hard states of all groups in one ordered stream of batches, in files of fixed size.
 // Each file is preallocated, and is either filled with zeros or recycled from an old segment. An append therefore

@@ -1,7 +1,7 @@
 // Package calls has the commands and reads that wait for a member. They reach the event loop only through a [Replica].
 //
 // A [Proposer] owns the limits on pending commands, the throttle, the window of SubmitWait, and the callbacks of refused commands.
-// It takes a command from its caller to the event loop, and retries it; [Proposer.Apply] has the whole way. A [Reader] owns the
+// It takes a command from its caller to the event loop, and retries it; begin at [Proposer.Apply]. A [Reader] owns the
 // count of pending reads, and waits until the state is fresh enough. A [Tracer] reports the calls of both that were slow.
 //
 // Most of the code runs in the goroutines of the callers. The exceptions are these:
