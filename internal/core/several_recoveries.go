@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core/roster"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -17,7 +18,7 @@ import (
 // different histories. A voter therefore refuses a recovered candidate of another history.
 //
 // No timer ends a refusal, and one refusal blocks the election (founding.go). So a recovery that a running voter refuses waits
-// for the operator. A voter that was silent in the election protects its writes itself; see surviving_writes.go.
+// for the operator. A voter that was silent in the election protects its writes itself; see roster/surviving_writes.go.
 
 // describeLog fills in the candidate's log in a request for a vote or a pre-vote.
 func (c *Core) describeLog(b *message.RequestVote) *message.RequestVote {
@@ -43,7 +44,7 @@ func (c *Core) discountRecoveries(v *voteFacts, r *voteRequest, b *message.Reque
 		v.last, v.beforeRecovery, v.ledApart = c.log.LastLed(), c.log.LastLed(), c.ledApartFrom(b.LedUnder)
 	case !c.log.EndsWithRecovery():
 	// Another library's requests can't say that the candidate is recovered too, so an equal log must get the pre-vote.
-	case c.o.Foreign && b.Pre:
+	case !c.can(roster.Recoveries) && b.Pre:
 		v.last = c.log.LastLed()
 	// A new voter that was not recovered wins only with a longer log, because its election undoes the recovery.
 	case c.configuration().IsVoter(r.from):

@@ -31,7 +31,7 @@ func (v *View) NextComparison() time.Duration {
 }
 
 // comparisonDue reports whether this leader should begin the periodic comparison now.
-func (v *View) comparisonDue() bool { return !v.State.Deferred() && v.Now >= v.NextComparison() }
+func (v *View) comparisonDue() bool { return !v.State.waits && v.Now >= v.NextComparison() }
 
 // Comparison reports whether this member wants the group to compare its states now, and whether a comparison is running.
 func (v *View) Comparison() (wanted, running bool) {
@@ -41,7 +41,7 @@ func (v *View) Comparison() (wanted, running bool) {
 	}
 	running = conf.Verification.Pending != 0
 	due := v.leads() && !running && v.Now >= v.NextComparison()
-	return due || v.State.WantsComparison(conf), running
+	return due || v.State.wantsComparison(conf), running
 }
 
 // verify starts or finishes a comparison of the members' state digests. It reports whether it changed the

@@ -1,8 +1,8 @@
 // Package metadata maintains the metadata in a configuration: the members' versions, labels and schemas, the group's
 // state machine version, and the list of members whose state has diverged.
 //
-// A follower keeps reporting its metadata ([Own]) to the leader until it sees that metadata in the configuration. The
-// leader appends a configuration with the same members and the new metadata ([Review]). So reports need no
+// A follower keeps reporting its metadata ([View.Report]) to the leader until it sees that metadata in the configuration. The
+// leader appends a configuration with the same members and the new metadata ([View.Revise]). So reports need no
 // acknowledgement, a lost report or a leader change needs no special case, and a group without metadata sends and
 // writes nothing. Docs: docs/internals/decisions/0016-notes-in-the-configuration.md.
 package metadata
@@ -48,23 +48,23 @@ func NewOwn(self raft.Description, begin time.Duration) Own {
 	return Own{self: self, digestedAt: begin}
 }
 
-// Report returns the message that sends the member's metadata to the leader.
-func (o *Own) Report(round uint64) *message.Report {
+// report returns the message that sends the member's metadata to the leader.
+func (o *Own) report(round uint64) *message.Report {
 	return &message.Report{
 		Round: round, Version: o.self.Version, Withheld: o.withheld, Labels: o.self.Labels,
 		Digest: o.digest, VerifyAfter: o.asksAfter(),
 	}
 }
 
-// HasNews reports whether the member should send its metadata to the leader, because conf does not reflect it yet.
-func (o *Own) HasNews(conf *raft.Configuration) bool {
+// hasNews reports whether the member should send its metadata to the leader, because conf does not reflect it yet.
+func (o *Own) hasNews(conf *raft.Configuration) bool {
 	return (o.self.Version != conf.Version && !conf.IsWitness(o.self.ID)) || o.unnoted(conf)
 }
 
-// Waits reports whether heartbeats must continue because the leader has yet to record this member's metadata. Merely
+// awaitsLeader reports whether heartbeats must continue because the leader has yet to record this member's metadata. Merely
 // running a newer state machine version than the group does not count, because a rolling upgrade may take days.
-func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
-	return (now < o.tellUntil && o.Allows() > conf.Version) || o.unnoted(conf)
+func (o *Own) awaitsLeader(now time.Duration, conf *raft.Configuration) bool {
+	return (now < o.tellUntil && o.allows() > conf.Version) || o.unnoted(conf)
 }
 
 func (o *Own) unnoted(conf *raft.Configuration) bool {
@@ -86,8 +86,8 @@ func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 	o.withheld = min(versions, o.self.Version)
 }
 
-// Allows returns the highest state machine version to which this member lets the leader upgrade the group.
-func (o *Own) Allows() uint32 { return o.self.Version - o.withheld }
+// allows returns the highest state machine version to which this member lets the leader upgrade the group.
+func (o *Own) allows() uint32 { return o.self.Version - o.withheld }
 
 // Digested records the digest of the member's state.
 func (o *Own) Digested(now time.Duration, d message.Digest) { o.digest, o.digestedAt = d, now }
@@ -98,11 +98,8 @@ func (o *Own) VerifyAfter(i raft.Index) { o.wantedAfter = max(o.wantedAfter, i) 
 // Defer sets whether the member postpones its requests to compare all members' state machines.
 func (o *Own) Defer(waits bool) { o.waits = waits }
 
-// Deferred reports whether the member postpones its requests to compare all members' state machines.
-func (o *Own) Deferred() bool { return o.waits }
-
-// WantsComparison reports whether the member has a pending or postponed request to compare all members' state machines.
-func (o *Own) WantsComparison(conf *raft.Configuration) bool {
+// wantsComparison reports whether the member has a pending or postponed request to compare all members' state machines.
+func (o *Own) wantsComparison(conf *raft.Configuration) bool {
 	return unmet(o.wantedAfter, &conf.Verification)
 }
 

@@ -16,9 +16,9 @@ var errInvalidLabels = errors.New("it describes itself with invalid labels")
 // heartbeat round. Reads may cause many heartbeats, so reports are rate-limited.
 func (v *View) Report(round uint64) {
 	schema := v.schemaNews()
-	if v.Now >= v.Reporting.dueAt && (v.State.HasNews(v.Log.Configuration()) || schema != "") {
+	if v.Now >= v.Reporting.dueAt && (v.State.hasNews(v.Log.Configuration()) || schema != "") {
 		v.Reporting.dueAt = v.Now + v.Interval
-		r := v.State.Report(round)
+		r := v.State.report(round)
 		r.Schema = schema
 		v.Member.Send(v.Leader, r)
 	}
@@ -28,7 +28,7 @@ func (v *View) Report(round uint64) {
 // because only they trigger a report.
 func (v *View) AwaitsLeader() bool {
 	conf := v.Log.Configuration()
-	return (conf.Life != 0 && v.State.Waits(v.Now, conf)) || v.schemaNews() != ""
+	return (conf.Life != 0 && v.State.awaitsLeader(v.Now, conf)) || v.schemaNews() != ""
 }
 
 // OnReport stores a follower's report. It returns an error if the report is invalid.
@@ -54,7 +54,7 @@ func (v *View) OnReport(from raft.PeerID, b *message.Report) error {
 // may have restarted with another program.
 func (v *View) ReportOf(id raft.PeerID) *message.Report {
 	if id == v.id() {
-		return v.State.Report(v.Round)
+		return v.State.report(v.Round)
 	}
 	p := v.follower(id)
 	if p == nil || v.hasExpired(p.report) {
@@ -85,7 +85,7 @@ func (v *View) Revise() *raft.Configuration {
 		}
 		reported = reported || p.report != nil
 	}
-	if !reported && !v.State.HasNews(conf) && conf.Verification.Pending == 0 && !v.comparisonDue() && !v.hasSchemaNews() {
+	if !reported && !v.State.hasNews(conf) && conf.Verification.Pending == 0 && !v.comparisonDue() && !v.hasSchemaNews() {
 		return nil
 	}
 	next := conf.Clone()

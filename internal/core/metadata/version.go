@@ -48,7 +48,7 @@ func (v *View) versionRises() bool {
 		f := v.follower(p.ID)
 		return conf.Description(p.ID).Version <= conf.Version || (f != nil && f.report != nil && f.report.Allows() <= conf.Version)
 	}
-	return v.State.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
+	return v.State.allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
 
 // ErrVersion returns the error for a command that needs a higher state machine version than the group has. The text

@@ -32,7 +32,7 @@ import (
 // restart. But thanks to the wait, any command in the log proves that the life ID is committed, so a member with data
 // never gives up its ID.
 //
-// See founding.go for the first election, and unknown_peers.go for the checks on peers of the same group. Docs:
+// See the core's founding.go for the first election, and unknown_peers.go for the checks on peers of the same group. Docs:
 // docs/internals/decisions/0015-a-group-knows-itself.md.
 
 var errSuperseded = errors.New("this member bootstrapped its group a second time, and the original group still exists")
@@ -187,7 +187,7 @@ func (v *View) onMismatch(m *raft.Message) {
 		return
 	}
 	v.noteMismatch(m.From)
-	if originOf(m.Body) != 0 && !v.o.Foreign {
+	if originOf(m.Body) != 0 && v.can(Lives) {
 		v.answerAt(m, &message.Hello{Mismatched: true})
 	}
 	if v.meetsOldGroup(m) {
