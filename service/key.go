@@ -25,7 +25,8 @@ import (
 // the same as typed.Key of the header. If an upgrade of the program adds or removes Key, or changes the scope, a request that is
 // retried across that upgrade is applied again.
 //
-// If the header Idempotency-Expires has an HTTP date, the key is a [typed.ExpiringKey].
+// If the header Idempotency-Expires has an HTTP date, the key is a [typed.ExpiringKey]. A command with that key fails after the
+// expiry, even if the route has returned by then.
 func Key(r *http.Request, scope string) typed.DoOption { return typed.ExpiringKey(scopedKey(r, scope)) }
 
 func scopedKey(r *http.Request, scope string) (key string, expires time.Time) {

@@ -251,6 +251,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
 	w.route.Client = clientOf(r)
+	defer w.route.NoteReturn()
 	r = r.WithContext(routecalls.WithRequest(ctx, &w.route))
 	w.request = r
 	if r.ContentLength != 0 {

@@ -122,6 +122,11 @@ func (m *method) doOnce(ctx context.Context, to Target, c wire.Envelope, o DoOpt
 		if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrKeyReused) {
 			return err
 		}
+		if earlier != raft.NotAppended && errors.Is(err, raft.ErrKeyExpired) {
+			all := withOutcome(err, earlier, nil)
+			all.Err = callerr.AfterLostAnswer(all.Err)
+			return all
+		}
 		if last := raft.OutcomeOf(err); last != raft.NotAppended && earlier != raft.Committed {
 			earlier = last
 		}
@@ -151,7 +156,7 @@ func unanswered(err error) bool {
 // withOutcome builds the error for a command whose retries have all failed. It combines the last error, err, with the
 // context's error, if any. If an earlier attempt may have been applied, it reports that attempt's [raft.Outcome], so
 // that the caller does not assume that nothing happened.
-func withOutcome(err error, earlier raft.Outcome, ended error) error {
+func withOutcome(err error, earlier raft.Outcome, ended error) *raft.Error {
 	all := raft.Error{Op: applying.name, Err: err}
 	if last := (*raft.Error)(nil); errors.As(err, &last) {
 		all = *last

@@ -37,6 +37,12 @@ func (e KeyExpired) Error() string {
 // Unwrap is for [errors.Is].
 func (e KeyExpired) Unwrap() error { return raft.ErrKeyExpired }
 
+// ErrAfterLostAnswer marks the [KeyExpired] of a call that has retried by itself. The call's earlier attempt may have run.
+var ErrAfterLostAnswer = errors.New("an earlier attempt of this call got no answer")
+
+// AfterLostAnswer wraps err so that it also matches [ErrAfterLostAnswer]. The error's text is unchanged.
+func AfterLostAnswer(err error) error { return withMark(err, ErrAfterLostAnswer) }
+
 // ErrKeyIgnored refuses the retry of a request whose earlier attempt may have been applied without its idempotency key.
 var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
 	"idempotency key, so the retry has not run")

@@ -20,6 +20,7 @@ import (
 //
 // Invariant: an attempt uses a position only after the group has confirmed each earlier one for a command of that attempt. So
 // the commands for one group take turns, and a retry that takes another course is refused before it reaches an unused key.
+// late.go has the rule for the commands that begin after their route has returned.
 
 // Client has what the client of a request has sent along with its idempotency key. It is read-only.
 type Client struct {
@@ -67,8 +68,9 @@ var (
 		`Take the time from raft.Entry. For a random value, use the tag codec:",random", or service.ByRequest with service.Once`)
 	errAfterDoubt = errors.New("the command has the key of its request, and follows one that got no answer and may have used that key. " +
 		"To go on after such a failure, as to clean up, pass this command a scope with service.Key or service.Once")
-	errOutlasted = errors.New("the command has the key of its request. If the route outlasts that key, wrap it in service.Idempotent")
-	errNoTurn    = errors.New("the command has waited for the request's other commands, which take turns because they share its " +
+	errOutlasted = errors.New("the command has the key of its request. If the route outlasts that key, wrap it in service.Idempotent. " +
+		"If the route has returned, pass the command a key that names its work, with typed.Key or node.OnceByKey")
+	errNoTurn = errors.New("the command has waited for the request's other commands, which take turns because they share its " +
 		"idempotency key. To send them side by side, pass each a key of its own, or wrap the route in service.Idempotent")
 )
 
@@ -83,6 +85,8 @@ type sequence struct {
 	mismatched int
 	// isInDoubt is true if a command that got no answer may have used the present position.
 	isInDoubt bool
+	// mayBeForgotten is true if such a command had the client's expiry, after which the group can't tell whether it has run.
+	mayBeForgotten bool
 }
 
 // HasKey reports whether the commands without a key must get that of the request.
@@ -93,6 +97,10 @@ type Turn struct {
 	Key      Key
 	request  *Request
 	sequence *sequence
+	// expires is the client's expiry. That of Key differs only if mayOutlast is true.
+	expires time.Time
+	// mayOutlast is true if the command has begun after its route had returned, and the request is not marked as a retry.
+	mayOutlast bool
 }
 
 // AwaitTurn waits until the request's earlier commands for the group have ended. Unless it fails, the caller must call
@@ -107,25 +115,28 @@ func (r *Request) AwaitTurn(ctx context.Context, to Target) (Turn, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.sequenceOf(table)
+	turn := Turn{request: r, sequence: s, mayOutlast: r.hasReturned && !r.Client.IsRetry}
 	if s.isBusy {
 		if err := r.wait(ctx, s); err != nil {
 			return Turn{}, err
 		}
 	}
 	s.isBusy = true
-	return Turn{r.Client.keyAt(s.position), r, s}, nil
+	turn.takeKey()
+	return turn, nil
 }
 
 // End records the command's error, and passes the turn on. It returns the error for the command's caller.
-func (t Turn) End(err error) error {
+func (t *Turn) End(err error) error {
 	t.request.mu.Lock()
 	defer t.request.mu.Unlock()
 	// Without the group's answer, the next command gets the same key. So the route itself may repeat a command.
 	if err == nil || (raft.OutcomeOf(err) == raft.Committed && !callerr.IsInterrupted(err)) {
 		t.sequence.position++
-		t.sequence.mismatched, t.sequence.isInDoubt = 0, false
+		t.sequence.mismatched, t.sequence.isInDoubt, t.sequence.mayBeForgotten = 0, false, false
 	} else if raft.OutcomeOf(err) != raft.NotAppended {
 		t.sequence.isInDoubt = true
+		t.sequence.mayBeForgotten = t.sequence.mayBeForgotten || t.isExpiring()
 	}
 	t.sequence.passTurn()
 	switch {
@@ -139,7 +150,8 @@ func (t Turn) End(err error) error {
 	return err
 }
 
-// SendWithKey calls send during a [Turn], and again if the command has only come before its place in an earlier attempt.
+// SendWithKey calls send during a [Turn]. It calls send again if the command has only come before its place in an earlier attempt,
+// or may outlast its key's expiry.
 func (r *Request) SendWithKey(ctx context.Context, to Target, send func(Key) error) (err error) {
 	turn, err := r.AwaitTurn(ctx, to)
 	if err != nil {
@@ -150,7 +162,8 @@ func (r *Request) SendWithKey(ctx context.Context, to Target, send func(Key) err
 	defer func() { err = turn.End(err) }()
 	for {
 		err = send(turn.Key)
-		if !errors.Is(err, raft.ErrKeyReused) || !turn.yield() {
+		again := turn.renewKey(err) || (errors.Is(err, raft.ErrKeyReused) && turn.yield())
+		if !again {
 			return err
 		}
 	}
@@ -168,7 +181,7 @@ func (t *Turn) yield() bool {
 		s.passTurn()
 		_ = r.wait(context.Background(), s) // that context never ends
 		if s.position != refusedAt {
-			t.Key = r.Client.keyAt(s.position)
+			t.takeKey()
 			return true
 		}
 		s.mismatched--
