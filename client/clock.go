@@ -15,23 +15,26 @@ import (
 type groupClock struct {
 	mu sync.Mutex
 	// offsets maps each member to how far its clock is ahead of the local clock. The offset comes from the Date header
-	// of the member's last response to a write.
+	// of the member's last response to a write, or to the probe before a first write.
 	offsets map[*member]time.Duration
+	// lacksDate is true once a response had no Date header.
+	lacksDate bool
 	// refused is the group's clock reading from the last response that rejected an idempotency key as expired.
 	// refusedAt is the local time when that response arrived.
 	refused, refusedAt time.Time
 }
 
 // observe updates the estimate of the group's clock from the headers of a member's response to a write. Responses to
-// reads are not used, because they might come from a cache.
+// the caller's reads are not used, because they might come from a cache.
 func (c *groupClock) observe(from *member, response *http.Response) {
 	date, err := http.ParseTime(response.Header.Get("Date"))
-	if err != nil {
-		return
-	}
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if err != nil {
+		c.lacksDate = true
+		return
+	}
 	if c.offsets == nil {
 		c.offsets = map[*member]time.Duration{}
 	}
@@ -41,6 +44,13 @@ func (c *groupClock) observe(from *member, response *http.Response) {
 			c.refused, c.refusedAt = refused, now
 		}
 	}
+}
+
+// needsProbe reports whether the group's time is unknown, and a response can be expected to have it.
+func (c *groupClock) needsProbe() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.offsets) == 0 && !c.lacksDate
 }
 
 // keepOnly forgets the clocks of former members.
