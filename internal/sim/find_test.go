@@ -35,7 +35,7 @@ const (
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
 		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants)
+		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -86,6 +86,11 @@ func TestMutants(t *testing.T) {
 	}
 	t.Run("seeds", func(t *testing.T) { failSeeded(t, list, seedMutants, "../operate/discovery", "RecordOfRelease15") })
 	t.Run("turns", func(t *testing.T) { failSeeded(t, list, keyTurnMutants, "../routecalls", "ARetry") })
+	t.Run("late commands", func(t *testing.T) { failSeeded(t, list, lateRuleMutants, "../routecalls", "LateCommand") })
+	t.Run("late calls", func(t *testing.T) { failSeeded(t, list, lateCallMutants, "../../service", "LateCommand") })
+	t.Run("first keys", func(t *testing.T) {
+		failSeeded(t, list, firstKeyMutants, "../../client", "FirstKey|SentWithoutAnExpiry")
+	})
 	t.Run("histories of protections", func(t *testing.T) { compareAll(t, list) })
 	t.Run("pool", func(t *testing.T) {
 		failSeeded(t, list, poolMutants, "../../typed/internal/checkpoint", "ChangesOfAllGroups")

@@ -81,6 +81,41 @@ var keyTurnMutants = []mutant{
 	{"request keys: a failed command uses up its position", "internal/routecalls/key.go", [][2]string{{"if err == nil || (", "if true || ("}}},
 }
 
+// keyExpiryMutants are defects in the expiry of a request's key.
+var keyExpiryMutants = slices.Concat(lateRuleMutants, lateCallMutants, firstKeyMutants)
+
+// lateRuleMutants concern commands that begin after their route has returned. The tests of package routecalls must find them.
+var lateRuleMutants = []mutant{
+	{"key expiry: a marked retry outlasts its key", "internal/routecalls/key.go", [][2]string{
+		{"r.hasReturned && !r.Client.IsRetry", "r.hasReturned"}}},
+	{"key expiry: a running route outlasts its key", "internal/routecalls/key.go", [][2]string{
+		{"r.hasReturned && !r.Client.IsRetry", "!r.Client.IsRetry"}}},
+	{"key expiry: an unanswered command is sent again", "internal/routecalls/key.go", [][2]string{
+		{"t.sequence.mayBeForgotten || t.isExpiring()", "false"}}},
+	{"key expiry: a call's own retry is overlooked", "internal/routecalls/late.go", [][2]string{
+		{"t.isExpiring() && errors.Is(err, callerr.ErrAfterLostAnswer)", "false"}}},
+	{"key expiry: a late command never begins with a lookup", "internal/routecalls/late.go", [][2]string{
+		{"time.Now().After(t.expires)", "false"}}},
+	{"key expiry: the local clock makes a key last", "internal/routecalls/late.go", [][2]string{
+		{"t.isLookup() && !refusal.Now.After(t.expires)", "refusal.Now.IsZero()"}}},
+}
+
+// lateCallMutants hide a fact from that rule. The tests of package service must find them.
+var lateCallMutants = []mutant{
+	{"key expiry: Apply hides its lost answer", "internal/engine/calls/command.go", [][2]string{
+		{"past.hasLostAnswer || outcome != raft.NotAppended", "false"}}},
+	{"key expiry: Do hides its lost answer", "typed/command_send.go", [][2]string{
+		{"earlier != raft.NotAppended && errors.Is(err, raft.ErrKeyExpired)", "false"}}},
+	{"key expiry: SubmitWait resends the caller's buffer", "internal/routecalls/node.go", [][2]string{{"if turn.mayOutlast {", "if false {"}}},
+}
+
+// firstKeyMutants concern a Transport that does not know the service's time. The tests of package client must find them.
+var firstKeyMutants = []mutant{
+	{"key expiry: the first key has none", "client/call.go", [][2]string{{"if c.t.clock.needsProbe() {", "if false {"}}},
+	{"key expiry: a retry adds one", "client/call.go", [][2]string{{"c.needsExpiry && o.unsent", "c.needsExpiry && true"}}},
+	{"key expiry: a dead member leaves the first key without one", "client/call.go", [][2]string{{"c.needsExpiry && o.unsent", "false"}}},
+}
+
 // retryMutants are defects that the seeded retries of package service must find, with a plain and with a durable state machine.
 var retryMutants = []mutant{
 	{"retries: a snapshot lacks the keys", "internal/member/apply/sessions_codec.go", [][2]string{{"; t.keys.used {", "; false {"}}},
