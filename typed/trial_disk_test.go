@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -166,4 +167,19 @@ func TestEntryInFlightWithAnErrorOfTheMachineVoidsTheTrial(t *testing.T) {
 	})
 
 	require.ErrorAs(t, err, new(*extension.DiskResultError))
+}
+
+func TestLeaderWarnsWhileItsMachineFailsCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, apps := startFolders(t, func(member, _ int) error { return map[int]error{0: errNoFiles}[member] })
+
+		_, err := apps[1].add.Do(t.Context(), g.nodes[1], 7)
+
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err), err)
+		synctest.Sleep(time.Second)
+		require.Regexp(t, `^"add" was refused.*a\.txt.*transfer the leadership`, warning(g.nodes[0], "command-io"))
+		require.Empty(t, warning(g.nodes[1], "command-io"))
+		synctest.Sleep(2 * time.Minute)
+		require.Empty(t, warning(g.nodes[0], "command-io"))
+	})
 }

@@ -125,7 +125,7 @@ groups:
       - alert: RaftApplication
         expr: |
           max by (cluster, namespace, job, raft_cluster, group, kind) (
-            jraft_finding{kind=~"lossy-state|no-snapshot|alarm-late|delivery-behind|held|background-failed|not-small|not-unique|calls-refused|memory-low|state-waits|disk-low|logger-blocked"}
+            jraft_finding{kind=~"lossy-state|no-snapshot|alarm-late|delivery-behind|held|background-failed|not-small|not-unique|command-io|calls-refused|memory-low|state-waits|disk-low|logger-blocked"}
             or
             label_replace(jraft_cluster_finding{kind="calls-refused"}, "group", "*", "", "")
           )

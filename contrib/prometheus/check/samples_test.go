@@ -71,7 +71,7 @@ func TestAlertsOnSamples(t *testing.T) {
 		"RaftIdempotencyKeys")
 	for _, kind := range []string{
 		"lossy-state", "no-snapshot", "alarm-late", "delivery-behind", "held", "background-failed", "not-small", "not-unique",
-		"calls-refused", "memory-low", "state-waits", "disk-low", "logger-blocked",
+		"command-io", "calls-refused", "memory-low", "state-waits", "disk-low", "logger-blocked",
 	} {
 		fires(kind, values{`jraft_finding{group="*",kind="` + kind + `"}`: 1}, "RaftApplication")
 	}
