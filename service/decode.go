@@ -19,10 +19,10 @@ var errMalformed = errors.New("the request's body is malformed")
 // UnmarshalText. A body that is too long gets 413.
 //
 // The body must be UTF-8, and may begin with a byte order mark. Decode follows the rules of [json.Unmarshal], so names match in any
-// letter case. But it drops no data: it refuses a field that value lacks or that comes twice, and text with half a character.
+// letter case. But it refuses a field that value lacks or that comes twice, and text with half a character.
 // A type's own UnmarshalJSON decides by itself on unknown fields.
 //
-// To ignore unknown fields, as those of a webhook, decode a [json.RawMessage], and pass that to json.Unmarshal.
+// To accept all that, as from a webhook, call json.NewDecoder(r.Body).Decode instead.
 func Decode[T any](r *http.Request, value *T) error {
 	text, err := io.ReadAll(r.Body)
 	if err == nil {
@@ -47,6 +47,8 @@ func unmarshalAll[T any](text []byte, value *T) error {
 	again := jsonv2.Unmarshal(text, new(T), dropNothing, json.ReportErrorsWithLegacySemantics(false))
 	if named, ok := errors.AsType[*jsontext.SyntacticError](again); ok {
 		err = named
+	} else if errors.Is(again, jsonv2.ErrUnknownName) {
+		err = again
 	}
 	// No JSON has a zero byte, but most text in UTF-16 does.
 	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {

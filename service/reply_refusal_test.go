@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -29,6 +30,7 @@ func TestAValueThatIsAnErrorIsTheError(t *testing.T) {
 	}
 	for _, refusal := range []error{errors.New("no funds"), Error(402, "no funds"), resultCode(7), &shortfall{}, soldOut{}} {
 		require.Equal(t, reply(nil, refusal), reply(refusal, nil))
+		require.Equal(t, reply(nil, refusal), reply(node.Result{Value: refusal}, nil))
 		require.Equal(t, reply(nil, raft.ErrBusy), reply(refusal, raft.ErrBusy), "the error of the call comes first")
 	}
 	require.Equal(t, "200 null\n", reply((*shortfall)(nil), nil))
