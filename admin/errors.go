@@ -48,8 +48,7 @@ var advice = []struct {
 	{raft.ErrNotElectable, http.StatusConflict, "choose another voter, or see why none responds"},
 
 	{backupfile.ErrNeedsAnswer, http.StatusBadRequest,
-		"add hold=true (raftctl --hold) for a copy, or hold=false if this group replaces the real one. If raftctl " +
-			"is of release 16, upgrade it: that release does not send hold=false"},
+		"add hold=true (raftctl --hold) for a copy, or hold=false if this group replaces the real one"},
 	{raft.ErrBadConfiguration, http.StatusBadRequest, "correct the request"},
 	{raft.ErrTooLarge, http.StatusBadRequest, "make the request smaller, or raise the limit on all members"},
 	{raft.ErrWrongCluster, http.StatusBadRequest, "use a backup of this cluster and group"},

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -95,6 +96,9 @@ func (h *Host) Restore(ctx context.Context, r io.Reader) error {
 			backup = backupfile.Answered{Reader: b, Hold: answer.Hold}
 		}
 		err := n.Restore(ctx, backup)
+		if errors.Is(err, backupfile.ErrNeedsAnswer) {
+			err = fmt.Errorf("%w. HoldExport takes one backup, so unpack the archive with tar, and call Node.Restore for each", err)
+		}
 		if raft.OutcomeOf(err) != raft.NotAppended {
 			changed.Store(true)
 		}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"reflect"
@@ -19,8 +18,11 @@ import (
 // This file keeps a state machine from serving two starts. A member replays its log into the state machine that it is given,
 // so a used one would apply commands twice, and nothing would show that its state is wrong.
 
-var errUsedMachine = errors.New("raft: Options.StateMachine has the state of an earlier start, and would apply commands " +
-	"twice: pass a new state machine to each start")
+// errUsedMachine names the type of the used state machine, which may be one that Options.StateMachine wraps.
+func errUsedMachine(used reflect.Type) error {
+	return fmt.Errorf("raft: Options.StateMachine has the state of an earlier start, and would apply commands "+
+		"twice: pass a new state machine to each start, because this %v is used", used)
+}
 
 // wear says what members have done to a state machine.
 type wear uint8
@@ -59,6 +61,8 @@ type machineClaim struct {
 	// schema and checkCommand are the results of Owner.AttachMachine.
 	schema       string
 	checkCommand extension.CheckCommand
+	// used is the type of the most worn of those state machines, or nil if all are new.
+	used reflect.Type
 	// needsLoad is set if the state machine is not empty, so that the start must replace its state.
 	needsLoad bool
 	// applier is nil until the start loads the state. loadedUpTo is its result of Given after that load.
@@ -76,14 +80,17 @@ func (r *Replica) claimMachine() error {
 		record := recordOf(key)
 		if record.user != "" {
 			return fmt.Errorf("raft: Options.StateMachine is in use by %s: pass a new state machine to each member and "+
-				"to each start", record.user)
+				"to each start, because this %v is shared", record.user, key.typ)
 		}
-		c.records, before = append(c.records, record), max(before, record.wear)
+		c.records = append(c.records, record)
+		if record.wear > before {
+			before, c.used = record.wear, key.typ
+		}
 	}
 	if _, knowsItsIndex := o.StateMachine.(fsm.Durable); !knowsItsIndex {
 		// A group may begin with the data of any state machine; see node.Options.FirstIndex. Each start of that member loads a snapshot.
 		if before == worn && o.existingData() == 0 {
-			return errUsedMachine
+			return errUsedMachine(c.used)
 		}
 		c.needsLoad = before != unworn
 	}
@@ -115,7 +122,7 @@ func (c *machineClaim) noteLoad(a *apply.Applier) { c.applier, c.loadedUpTo = a,
 // checkLoad returns an error if the load has left an earlier start's state in the state machine.
 func (c *machineClaim) checkLoad() error {
 	if c.needsLoad && c.loadedUpTo == 0 {
-		return errUsedMachine
+		return errUsedMachine(c.used)
 	}
 	return nil
 }
