@@ -92,7 +92,8 @@ func TestHostServesOtherGroupsBesideStuckOnes(t *testing.T) {
 			for range 100 {
 				b.node(g).Submit(cmd, nil)
 			}
-			require.ErrorIs(t, b.try(g, cmd), raft.ErrBusy)
+			_, err := b.node(g).Apply(r.within(time.Second), cmd)
+			require.ErrorIs(t, err, raft.ErrBusy)
 		}
 		require.Less(t, b.runtime.PendingBudget().Used(), b.opts.MaxPendingBytes)
 		for range 100 {

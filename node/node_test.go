@@ -145,7 +145,7 @@ func TestTooLarge(t *testing.T) {
 	})
 }
 
-func TestCommandBeyondPendingLimitFailsAtOnce(t *testing.T) {
+func TestCommandWithoutDeadlineFailsAtPendingLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		c := newMemoryCluster(t, 1, func(o *node.Options) {
@@ -159,7 +159,7 @@ func TestCommandBeyondPendingLimitFailsAtOnce(t *testing.T) {
 		}
 		refused(t, <-results, raft.ErrBusy, raft.NotAppended)
 		begun := time.Now()
-		_, err := n.Apply(within(t, 10*time.Second), make([]byte, 1000))
+		_, err := n.Apply(t.Context(), make([]byte, 1000))
 		refused(t, err, raft.ErrBusy, raft.NotAppended)
 		require.Less(t, time.Since(begun), time.Second)
 		require.Equal(t, int64(9*1033), n.Status().PendingBytes)

@@ -105,12 +105,18 @@ func (m *method) doOnce(ctx context.Context, to Target, c wire.Envelope, o DoOpt
 		unanswered = unansweredByGroup
 	}
 	err := m.send(ctx, to, c, o, result)
-	if !unanswered(err) {
+	resend := err != nil && mayWaitForRoom(ctx, err)
+	if !resend && !unanswered(err) {
 		return err
 	}
 	// Stop retrying well before the idempotency key expires, or the command could be applied twice.
 	ctx, cancel := context.WithDeadline(ctx, begun.Add(m.app.limits.KeepFor()/2))
 	defer cancel()
+	if resend {
+		if err = m.send(ctx, to, c, o, result); !unanswered(err) {
+			return err
+		}
+	}
 	earlier := raft.OutcomeOf(err)
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		select {
@@ -136,6 +142,13 @@ func (m *method) doOnce(ctx context.Context, to Target, c wire.Envelope, o DoOpt
 			return withOutcome(err, earlier, nil)
 		}
 	}
+}
+
+// mayWaitForRoom reports whether a command with a key may have been refused only because ctx has no deadline. The member does not
+// see the key, and so lets only a call with a deadline wait for room.
+func mayWaitForRoom(ctx context.Context, err error) bool {
+	_, hasDeadline := ctx.Deadline()
+	return !hasDeadline && errors.Is(err, raft.ErrBusy) && raft.OutcomeOf(err) == raft.NotAppended && !errors.As(err, new(finalError))
 }
 
 // unanswered reports whether err leaves a command's result unknown in a way that a retry on the same member can

@@ -187,7 +187,9 @@ func TestDoRetriesOnlyWithAKey(t *testing.T) {
 		{"", errs{lost}, raft.ErrLeadershipLost, raft.Unknown, 1},
 		{"k", errs{lost, replaced, busy, notKept}, nil, raft.Committed, 5},
 		{"k", errs{replaced}, nil, raft.Committed, 2},
-		{"k", errs{busy}, raft.ErrBusy, raft.NotAppended, 1},
+		{"", errs{busy}, raft.ErrBusy, raft.NotAppended, 1},
+		{"k", errs{busy}, nil, raft.Committed, 2}, // The second attempt has a deadline, and so waits for room.
+		{"k", errs{busy, busy}, raft.ErrBusy, raft.NotAppended, 2},
 		{"k", errs{replaced, stopped}, raft.ErrStopped, raft.NotAppended, 2},
 		{"k", errs{lost, stopped}, raft.ErrStopped, raft.Unknown, 2},
 		{"k", errs{replaced, lost, stopped}, raft.ErrStopped, raft.Unknown, 3},

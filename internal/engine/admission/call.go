@@ -67,8 +67,11 @@ func (c Call) runs() time.Duration {
 	return 1
 }
 
-// IsTooLate reports whether the call has too little time left for another attempt in an overloaded group.
-func (c Call) IsTooLate(f Facts) bool { return c.Deadline != 0 && f.Now >= c.Deadline-c.reserve(f) }
+// ProposeBy returns the time from which a call with a deadline has too little time left for another attempt in an overloaded group.
+func (c Call) ProposeBy(f Facts) time.Duration { return c.Deadline - c.reserve(f) }
+
+// IsTooLate reports whether the call has a deadline, and [Call.ProposeBy] has come.
+func (c Call) IsTooLate(f Facts) bool { return c.Deadline != 0 && f.Now >= c.ProposeBy(f) }
 
 // Wait decides for how long a call with a deadline waits for its ticket.
 //
@@ -83,7 +86,7 @@ type Wait struct {
 
 // BeginWait returns the wait of a call with a deadline whose ticket was not granted at once.
 func (c Call) BeginWait(f Facts) Wait {
-	until := c.Deadline - c.reserve(f)
+	until := c.ProposeBy(f)
 	return Wait{
 		Until:        until,
 		extension:    scale(c.reserve(f), 1-lastReserveShare),

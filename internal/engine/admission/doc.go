@@ -3,7 +3,7 @@
 // A command in the log must be applied even if its caller has left. If more commands entered the log than the state machine has
 // time for, an overload would thus outlast its callers. So the excess waits outside the log, where it costs nothing:
 //
-//   - [Pending] bounds the number and the size of all accepted commands. A command beyond that is refused at once.
+//   - [Pending] bounds the number and the size of all accepted commands. A command beyond that is refused, and its caller may retry.
 //   - [Throttle] bounds the running time of the commands of Apply that are under way. That time is called the window. Further
 //     calls wait for a [Ticket], and [Wait] refuses them shortly before their deadlines.
 //   - [SubmitWindow] does the same for an import through SubmitWait. It keeps the order of the commands, and refuses none.
