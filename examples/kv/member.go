@@ -124,7 +124,7 @@ func (a *api) expire() {
 		if a.node.Status().Role != node.Leader {
 			continue
 		}
-		for _, deletion := range a.store.expired(time.Now()) {
+		for _, deletion := range a.store.expired(a.node.Now()) {
 			data, _ := json.Marshal(deletion)
 			a.node.Submit(data, nil) // if it fails, the next round tries again
 		}

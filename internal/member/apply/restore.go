@@ -161,6 +161,7 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 	}
 	meta := a.placed(s.backup, e.ID())
 	a.time, a.restored = meta.Time, meta.Restored
+	a.noteTime()
 	if e.Index > a.kept {
 		if loader != nil {
 			loader.Install(meta)
