@@ -308,7 +308,7 @@ func TestExcludedSurvivorIsNotAddedWithItsWrites(t *testing.T) {
 
 		_, err := leader.ChangePeers(within(t, time.Minute), node.Add(peer(4)))
 
-		require.ErrorContains(t, err, "has committed entries that this group lacks")
+		require.ErrorContains(t, err, "may have committed entries that this group lacks")
 		require.Equal(t, writes, c.machine["n4"].all())
 		problems := fmt.Sprint(survivor.Health().Problems)
 		require.Contains(t, problems, "keep its directory")

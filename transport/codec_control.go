@@ -63,6 +63,7 @@ type wireHello struct {
 	Mismatched    bool   `codec:"mismatched,omitempty"`
 	RecoveryTerm  uint64 `codec:"recovery_term,omitempty"`
 	RecoveryIndex uint64 `codec:"recovery_index,omitempty"`
+	Doubts        bool   `codec:"doubts,omitempty"`
 }
 
 type wireLocated struct {
@@ -169,7 +170,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.HostHeartbeat:
 		w = hostHeartbeatToWire(b)
 	case *message.Hello:
-		w = &wireHello{b.Mismatched, uint64(b.Recovery.Term), uint64(b.Recovery.Index)}
+		w = &wireHello{b.Mismatched, uint64(b.Recovery.Term), uint64(b.Recovery.Index), b.Doubts}
 	case *message.Members:
 		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index),
 			uint64(b.Last.Term), uint64(b.Last.Index), b.Led, uint64(b.LastLed.Term), uint64(b.LastLed.Index), uint64(b.LedUnder)}
@@ -241,7 +242,7 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		var w wireHello
 		err := decodeMap(body, &w, &w.RecoveryTerm, &w.RecoveryIndex)
 		entry := raft.LogID{Term: raft.Term(w.RecoveryTerm), Index: raft.Index(w.RecoveryIndex)}
-		return &message.Hello{Mismatched: w.Mismatched, Recovery: entry}, err
+		return &message.Hello{Mismatched: w.Mismatched, Doubts: w.Doubts, Recovery: entry}, err
 	case kindMembers:
 		var w wireMembers
 		err := decodeMapUpTo(maxInstallBytes, body, &w, &w.Index, &w.LastTerm, &w.LastIndex)

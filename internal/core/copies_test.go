@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -143,4 +144,116 @@ func TestCopyOfAGroupThatListsUnconfirmedAddressesAvoidsTheOthersToo(t *testing.
 
 	addr, _ := a.Address("b")
 	require.Equal(t, "copy-b:1", addr)
+}
+
+// newGroupWithNames returns a group whose Options.Peers are not its first peers, and whose transports don't know their addresses.
+// Its members have moved one by one, and Options.Peers still has the old addresses. Each start gets the member's record.
+func newGroupWithNames(t *testing.T, moved ...raft.PeerID) *cluster {
+	c := newCluster(t, "a", "b", "c")
+	c.elect("a")
+	for _, m := range c.members {
+		m.givePeers(peersOf("a", "b", "c")...)
+		m.restart()
+	}
+	c.commits("before", c.members...)
+	for _, id := range moved {
+		m := c.member(id)
+		m.crash()
+		m.addr = "new-" + m.addr
+		others := slices.DeleteFunc(slices.Clone(c.members), func(other *member) bool { return other == m })
+		c.commits("without "+string(id), others...)
+		c.leaderOf(others...).must(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: id, Addr: m.addr}}})
+		m.start()
+		c.commits("with "+string(id), c.members...)
+	}
+	return c
+}
+
+// givePeers sets the member's Options.Peers for its next starts, each of which gets the record of the run before.
+func (m *member) givePeers(peers ...raft.Peer) {
+	m.adjust = func(o *Options) {
+		o.Addr, o.LastServed = "[::]:1", m.Served()
+		o.Peers = raft.Configuration{Voters: peers, Origin: 77}
+	}
+}
+
+// loseRecord makes the member's next starts like those after an upgrade from a release that keeps no record.
+func (m *member) loseRecord() {
+	adjust := m.adjust
+	m.adjust = func(o *Options) {
+		adjust(o)
+		o.LastServed = Served{}
+	}
+}
+
+func TestOldAddressInPeersIsNoMove(t *testing.T) {
+	c := newGroupWithNames(t, "a", "b", "c")
+
+	for _, m := range c.members {
+		m.restart()
+	}
+
+	c.commits("x", c.members...)
+}
+
+func TestMemberTriesTheStoredAddressOfAPeerThatReportsAnOldOne(t *testing.T) {
+	c := newGroupWithNames(t, "a")
+	a, b := c.member("a"), c.member("b")
+	c.member("c").crash()
+	a.loseRecord()
+	a.restart()
+	b.restart()
+
+	b.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: "a", To: "b", Term: b.term() + 1,
+		Body: &message.RequestVote{Pre: true, Last: b.log.Last(), Addr: "a:1"}})
+
+	c.commits("x", a, b)
+}
+
+func TestRecordCountsOnlyIfAllOfItFits(t *testing.T) {
+	recorded := Served{Stored: "new-a:1", Given: "a:1"}
+	for name, test := range map[string]struct {
+		record    Served
+		transport string
+		hasMoved  bool
+	}{
+		"it fits":                            {recorded, "[::]:1", false},
+		"the transport has a new address":    {recorded, "10.0.0.7:1", false},
+		"there is none":                      {Served{}, "[::]:1", true},
+		"the log has changed without it":     {Served{Stored: "earlier-a:1", Given: "a:1"}, "[::]:1", true},
+		"the options have changed":           {Served{Stored: "new-a:1", Given: "earlier-a:1"}, "[::]:1", true},
+		"the member runs at the old address": {recorded, "a:1", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newGroupWithNames(t, "a").member("a")
+			require.Equal(t, recorded, a.Served())
+			adjust := a.adjust
+			a.adjust = func(o *Options) {
+				adjust(o)
+				o.Addr, o.LastServed = test.transport, test.record
+			}
+
+			a.restart()
+
+			require.Equal(t, test.hasMoved, len(a.Status().Avoided) > 0)
+		})
+	}
+}
+
+func TestRecordEndsOnceThePeersAreCorrected(t *testing.T) {
+	c := newGroupWithNames(t, "a")
+	a := c.member("a")
+
+	a.givePeers(raft.Peer{ID: "a", Addr: a.addr})
+	a.restart()
+
+	c.commits("x", c.members...)
+	require.Zero(t, a.Served())
+}
+
+func TestCopyRecordsNothingWhileItsAddressIsNotStored(t *testing.T) {
+	_, a, b := newMovedMajority(t)
+
+	require.Zero(t, a.Served())
+	require.Zero(t, b.Served())
 }

@@ -151,7 +151,7 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	c.o.SuspicionTimeout = t.Suspicion
 	c.wall.Retime(t.Election)
 	c.times = newTimes(&c.o)
-	c.known.Retime(t.Election, t.Heartbeat, c.times.contact, c.times.removedPause)
+	c.known.Retime(t.Election, t.Heartbeat, c.times.contact, c.times.removedPause, c.times.probe)
 	c.detector.retime(now, &c.o, &c.times, c.drawTimeout())
 	if c.candidacy.reason == noLeader {
 		c.askWithin(c.drawTimeout())

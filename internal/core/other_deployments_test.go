@@ -32,13 +32,32 @@ func TestEmptyMemberJoinsOnlyWhereItsPeersLead(t *testing.T) {
 			c.pass(10 * testElection)
 
 			require.Equal(t, test.joins, len(empty.commands()) > 0)
-			require.Equal(t, test.joins, len(empty.Status().MismatchedPeers) == 0)
+			require.Empty(t, empty.Status().MismatchedPeers, "silence is no evidence of another group")
+			require.Equal(t, test.joins, len(empty.Status().DoubtedPeers) == 0)
+			require.Equal(t, test.joins, len(a.Status().DoubtingPeers) == 0)
 		})
 	}
 }
 
-// Silence proves little, and the report of another group advises the operator to empty one side.
-func TestEmptyMemberReportsNoMismatchForLostAnswers(t *testing.T) {
+func TestEmptyMemberReportsAnotherGroupOnceItsPeersAnswerFromOne(t *testing.T) {
+	c := newClusterWith(t, nil, message.WithOrigin(raft.Configuration{Voters: peersOf("a", "b", "c")}))
+	a, empty := c.elect("a"), c.member("c")
+	empty.restartAt("c:1", peersOf("x")...)
+	empty.wipe()
+	c.pass(10 * testElection)
+	require.Equal(t, []raft.PeerID{"a"}, empty.Status().DoubtedPeers)
+	theirs := a.configuration().Clone()
+	theirs.Origin++
+
+	empty.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: "x", To: "c", Body: &message.Members{Configuration: theirs}})
+	c.pass(10 * testElection)
+
+	require.Equal(t, []raft.PeerID{"a"}, empty.Status().MismatchedPeers)
+	require.Empty(t, empty.Status().DoubtedPeers)
+}
+
+// A short silence proves little, and the report advises the operator to change Options.Peers.
+func TestEmptyMemberReportsNoDoubtForLostAnswers(t *testing.T) {
 	for name, interrupt := range map[string]func(*cluster){
 		"answers are lost": func(c *cluster) { c.pass(3 * testElection) },
 		"the member is cut off after its first question": func(c *cluster) {
@@ -68,7 +87,7 @@ func TestEmptyMemberReportsNoMismatchForLostAnswers(t *testing.T) {
 			interrupt(c)
 
 			require.Empty(t, empty.commands())
-			require.Empty(t, empty.Status().MismatchedPeers)
+			require.Empty(t, empty.Status().DoubtedPeers)
 			c.lose = nil
 			c.pass(2 * testElection)
 			require.Equal(t, []string{"x"}, empty.commands())

@@ -10,6 +10,9 @@ import (
 
 // This file connects the core with package roster, which screens every message and knows where the peers are.
 
+// Served is the type of [Options].LastServed.
+type Served = roster.Served
+
 // These types are a part of [Status].
 type (
 	Refused  = roster.Refused
@@ -24,6 +27,9 @@ func (c *Core) roster() *roster.View {
 
 // Address returns the address to which a peer's messages are sent.
 func (c *Core) Address(id raft.PeerID) (string, bool) { return c.roster().Address(id) }
+
+// Served returns the record to store for [Options].LastServed. It changes rarely, and is zero for most members.
+func (c *Core) Served() Served { return c.known.Served() }
 
 // SetHints replaces the alternative addresses to try for unreachable members. The list may include this member.
 func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {

@@ -70,6 +70,9 @@ func (m *Member[C]) CommitHint() (core.CommitHint, bool) { return m.core.CommitH
 // LifeHint returns [core.Core.LifeHint], which a host may store instead of the commit hint.
 func (m *Member[C]) LifeHint() (core.CommitHint, bool) { return m.core.LifeHint() }
 
+// Served returns [core.Core.Served], which a host may store for the member's next start.
+func (m *Member[C]) Served() core.Served { return m.core.Served() }
+
 // IsLearner returns [core.Core.IsLearner].
 func (m *Member[C]) IsLearner() bool { return m.core.IsLearner() }
 

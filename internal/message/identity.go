@@ -2,13 +2,14 @@ package message
 
 import "github.com/jraft-go/jraft/raft"
 
-// Hello tells a peer why its message was ignored: the peer belongs to another group (Mismatched), or has missed a
-// committed ResetPeers (Recovery).
+// Hello tells a peer why its message was ignored: the peer belongs to another group (Mismatched), the sender is empty and can't
+// prove that the peer is in its group (Doubts), or the peer has missed a committed ResetPeers (Recovery).
 //
 // A follower also sends an empty Hello to request a heartbeat from an idle leader, or to announce its protocol version.
 // The leader needs that version to know whether its messages may include the group's random ID.
 type Hello struct {
 	Mismatched bool
+	Doubts     bool
 	Recovery   raft.LogID
 }
 

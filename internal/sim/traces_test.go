@@ -159,7 +159,7 @@ func TestEverySettingIsTraced(t *testing.T) {
 		// These settings describe a run or its machines, and are no options of the core.
 		"Only Log Script Budget User Finish ExistingData TrueClocks",
 		// A member gets these options from its disk, or from the phases with hosts and with an operator's mistakes.
-		"Kept Damaged Checkpoint Links Peers AddrIsExact Origin Version VerifyInterval Schema",
+		"Kept Damaged Checkpoint Links Peers AddrIsExact LastServed Origin Version VerifyInterval Schema",
 		// These options are drawn rarely, or while a member runs.
 		"Witness NeverFounds CatchUpBytes CatchUpScales",
 		// The scenarios of a Host's memory play these settings.

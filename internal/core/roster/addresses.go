@@ -150,6 +150,7 @@ func (v *View) Relocate(id raft.PeerID, addr string) {
 	known, _ := v.knownAddress(id)
 	listed, _ := v.configuration().Peer(id)
 	v.addresses.Relocate(id, addr, known, listed.Addr)
+	v.move.servedIndex = 0
 }
 
 // dropStoredRelocations forgets that a member has moved, once its new address is committed. Otherwise messages would
@@ -169,8 +170,10 @@ func (v *View) searchRoutes(id raft.PeerID) []addresses.Route {
 	choices := func(id raft.PeerID) []string {
 		inUse, _ := v.Address(id)
 		known, _ := v.knownAddress(id)
-		// List the member's possible addresses. If several answer, the latest answer wins.
-		all := v.addresses.Choices(id, v.givenAddr(id), inUse, known)
+		// A member may have reported an outdated address for itself, so its stored address is always tried, unless that is
+		// unconfirmed. If several addresses answer, the latest answer wins.
+		stored, _ := v.configuration().Peer(id)
+		all := v.addresses.Choices(id, stored.Addr, v.givenAddr(id), inUse, known)
 		return slices.DeleteFunc(all, func(addr string) bool { return v.MustAvoid(id, addr) })
 	}
 	there, back := choices(id), choices(v.o.ID)
@@ -185,6 +188,7 @@ func (v *View) searchRoutes(id raft.PeerID) []addresses.Route {
 func (v *View) Advance() (searches bool) {
 	v.followOwnMove()
 	v.dropStoredRelocations()
+	v.noteServed()
 	if v.now < v.searchAt || !v.can(AddressProbes) {
 		return false
 	}

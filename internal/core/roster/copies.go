@@ -11,9 +11,12 @@ import (
 // This file keeps a copy of a group away from the original. A copy has the original's identity, and its logs have the
 // original's addresses. It can't be told from a group whose members have all moved, so both follow one rule:
 //
-// A member that starts at another address than its log has treats all stored addresses as unconfirmed. It sends nothing to
-// an unconfirmed address, unless the operator or the peer at that address has named it. A message from a peer that is still
-// at its stored address confirms them all, because this member then belongs to the group that runs there.
+// A member that has moved treats all stored addresses as unconfirmed. It sends nothing to an unconfirmed address, unless the
+// operator or the peer at that address has named it. A message from a peer that is still at its stored address confirms them
+// all, because this member then belongs to the group that runs there.
+//
+// A member has moved if its address differs from the one with which it last served. That is the address in its log, unless
+// a record says that its options had another one; see [Served].
 //
 // A leader lists the unconfirmed addresses in the configuration ([raft.Configuration.Unconfirmed]). So the rule still applies
 // once some of the new addresses are stored, and also to members that are added later.
@@ -22,8 +25,26 @@ import (
 // paper changes: voters that reach each other at named addresses elect a leader. Docs:
 // docs/internals/decisions/0040-a-copy-keeps-to-itself.md.
 
-// ownMove records whether this member runs at another address than its log has.
+// Served records that a member has served at its stored address while its options gave it another one. That other address is
+// then merely outdated, and proves no move. The zero value records nothing.
+//
+// A record counts only if a start finds all its fields unchanged. So it does no harm if the log has changed without it, as
+// during a rollback to a release that does not update the record.
+type Served struct {
+	// Stored is the member's address in the configuration, and Given is the one in its options.
+	Stored, Given string
+	// IsTransportAddr is set if Given is also the transport's address. Without this field, a process that does run at an
+	// outdated address would pass for the member that has left that address.
+	IsTransportAddr bool
+}
+
+// ownMove records whether this member has moved.
 type ownMove struct {
+	// served is the newest record. isGivenOutdated is set if the record of the previous run has fitted this start.
+	served          Served
+	isGivenOutdated bool
+	// servedIndex is the index of the configuration for which served is up to date. A relocation resets it.
+	servedIndex raft.Index
 	// from is the stored address that this member has left, or "".
 	from string
 	// isConfirmed is set once this member is known to belong to the group at the stored addresses.
@@ -32,6 +53,40 @@ type ownMove struct {
 	// caught up with a leader by then.
 	checked    raft.LogID
 	wasCurrent bool
+}
+
+// Served returns the record that the caller must store for [Identity].LastServed whenever it changes.
+func (r *Roster) Served() Served { return r.move.served }
+
+// ownAddrs returns the record that fits this member's options and configuration. It is zero unless both have an address for the
+// member, and those differ.
+func (v *View) ownAddrs() Served {
+	stored, _ := v.configuration().Peer(v.o.ID)
+	given := v.ownGivenAddr()
+	if given == stored.Addr || given == "" || stored.Addr == "" {
+		return Served{}
+	}
+	return Served{Stored: stored.Addr, Given: given, IsTransportAddr: given == v.o.Addr}
+}
+
+// recallServed compares the record of the previous run with this start.
+func (v *View) recallServed() {
+	v.move.served = v.o.LastServed
+	v.move.isGivenOutdated = v.o.LastServed != Served{} && v.o.LastServed == v.ownAddrs()
+}
+
+// noteServed updates the record once this member has caught up with a leader. A copy records nothing until its own address is
+// stored, because it answers at another one. An uncommitted configuration does not count, because the original's may replace it.
+func (v *View) noteServed() {
+	conf := v.configuration()
+	if conf.Index == v.move.servedIndex || !v.wasCurrent || conf.Index > v.log.Commit() {
+		return
+	}
+	served := v.ownAddrs()
+	if _, isElsewhere := v.addresses.Relocated(v.o.ID, served.Stored); isElsewhere {
+		served = Served{}
+	}
+	v.move.served, v.move.servedIndex = served, conf.Index
 }
 
 // followOwnMove repeats noteOwnMove while this member catches up, because an empty member has no stored address at its start.
@@ -61,18 +116,27 @@ func (v *View) noteOwnMove() {
 	}
 }
 
-// statedAddr returns the address at which this member was told that it runs, or "". Options.Addr alone proves no move, because
+// ownGivenAddr returns the address that the options give this member, or "". Options.Addr alone usually proves no move, because
 // peers may reach that address under another name, or through a proxy.
-func (v *View) statedAddr() string {
+func (v *View) ownGivenAddr() string {
 	if v.o.AddrIsExact {
 		return v.o.Addr
 	}
 	given, _ := v.o.Peers.Peer(v.o.ID)
-	// The initial peers are older than every stored address.
-	if v.o.Peers.Origin == v.configuration().Origin && given.Addr != v.o.Addr {
-		given.Addr = ""
+	return given.Addr
+}
+
+// statedAddr returns the address at which this member was told that it runs, or "" if it knows only outdated ones.
+func (v *View) statedAddr() string {
+	given := v.ownGivenAddr()
+	// The initial peers need no record, because they are older than every stored address.
+	if v.move.isGivenOutdated || (v.o.Peers.Origin == v.configuration().Origin && given != v.o.Addr) {
+		given = ""
 	}
-	return cmp.Or(v.addresses.Hint(v.o.ID), given.Addr)
+	if v.o.AddrIsExact {
+		return given
+	}
+	return cmp.Or(v.addresses.Hint(v.o.ID), given)
 }
 
 // givenAddr returns a member's address in Options.Peers. It returns "" if that list dates from before this member's move, and

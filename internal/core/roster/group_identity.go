@@ -101,7 +101,9 @@ func (v *View) checkIdentity(m *raft.Message) bool {
 	case v.withholdsLife(m):
 		v.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
-		v.noteMismatch(m.From)
+		v.noteMismatch(m.From, otherGroup)
+	case hello != nil && hello.Doubts:
+		v.noteMismatch(m.From, doubting)
 	case v.mayBeOtherDeployment(m):
 	case v.otherOrigin(m) && !v.dropFirstPeers(m), v.otherLife(m):
 		v.onMismatch(m)
@@ -186,7 +188,7 @@ func (v *View) onMismatch(m *raft.Message) {
 		// Don't report a group mismatch. The sender will follow our leader, unless it was removed.
 		return
 	}
-	v.noteMismatch(m.From)
+	v.noteMismatch(m.From, otherGroup)
 	if originOf(m.Body) != 0 && v.can(Lives) {
 		v.answerAt(m, &message.Hello{Mismatched: true})
 	}
@@ -198,40 +200,60 @@ func (v *View) onMismatch(m *raft.Message) {
 	}
 }
 
-// mismatch records a peer that has sent a message, but belongs to a different group with the same name.
+// mismatch records a peer that has sent a message, but belongs to a different group with the same name, or may do so.
 type mismatch struct {
-	id      raft.PeerID
-	heardAt time.Duration
+	id   raft.PeerID
+	kind mismatchKind
+	// until is when the record expires.
+	until time.Duration
 }
+
+// mismatchKind says what is known about a peer's group.
+type mismatchKind uint8
+
+const (
+	// otherGroup means that there is evidence for another group.
+	otherGroup mismatchKind = iota
+	// doubted means that this member is empty, and can't prove that the peer is in its group; see other_deployments.go.
+	doubted
+	// doubting means that the peer has said so about this member.
+	doubting
+)
 
 // maxMismatches limits how many peers a member remembers as belonging to another group with the same name.
 const maxMismatches = 16
 
-func (v *View) noteMismatch(id raft.PeerID) {
+func (v *View) noteMismatch(id raft.PeerID, kind mismatchKind) {
 	v.forgetMismatch(id)
 	newest := v.mismatches[max(len(v.mismatches)+1-maxMismatches, 0):]
-	v.mismatches = append(newest, mismatch{id, v.now})
+	lifetime := v.times.doubt
+	if kind == otherGroup {
+		lifetime = v.times.mismatch
+	}
+	v.mismatches = append(newest, mismatch{id, kind, v.now + lifetime})
 }
 
 func (v *View) forgetMismatch(id raft.PeerID) {
 	v.mismatches = slices.DeleteFunc(v.mismatches, func(m mismatch) bool { return m.id == id })
 }
 
-// WarningEnd returns when the next peer leaves [View.MismatchedPeers]. A sleeping member must wake then, to update its status.
+// WarningEnd returns when the next mismatch or doubt expires. A sleeping member must wake then, to update its status.
 func (v *View) WarningEnd() time.Duration {
 	at := time.Duration(math.MaxInt64)
 	for _, m := range v.mismatches {
-		if end := m.heardAt + v.times.mismatch; end > v.now {
-			at = min(at, end)
+		if m.until > v.now {
+			at = min(at, m.until)
 		}
 	}
 	return at
 }
 
 // MismatchedPeers returns, in sorted order, the recent senders that belong to a different group with the same name.
-func (v *View) MismatchedPeers() (list []raft.PeerID) {
+func (v *View) MismatchedPeers() []raft.PeerID { return v.recentMismatches(otherGroup) }
+
+func (v *View) recentMismatches(kind mismatchKind) (list []raft.PeerID) {
 	for _, m := range v.mismatches {
-		if v.now-m.heardAt < v.times.mismatch {
+		if m.kind == kind && v.now < m.until {
 			list = append(list, m.id)
 		}
 	}

@@ -16,7 +16,7 @@ const election = time.Second
 
 func newRoster() *Roster {
 	r := new(Roster)
-	r.Retime(election, election/10, 2*election, 10*election)
+	r.Retime(election, election/10, 2*election, 10*election, 60*election)
 	return r
 }
 

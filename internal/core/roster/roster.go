@@ -35,6 +35,8 @@ type Identity struct {
 	Addr string
 	// AddrIsExact is set if the group stores Addr as this member's address, so that a difference proves a move; see copies.go.
 	AddrIsExact bool
+	// LastServed is the value of [Roster.Served] from the member's previous run, or zero if the caller has not stored it.
+	LastServed Served
 	// Foreign is set if the group includes members of another Raft library; see [Ability].
 	Foreign bool
 	// Peers is the member list given at startup. It may be older or newer than the configuration in the log.
@@ -43,8 +45,8 @@ type Identity struct {
 	// Origin, if nonzero, restricts which group this member may join while it has no data. It must equal the group's
 	// origin, a checksum of the group's initial peers.
 	Origin uint32
-	// NeverFounds is set if this member never bootstraps a group, and so can't have created a duplicate group by
-	// accident. While it has no data, its vote in the group's first election counts only if all voters agree.
+	// NeverFounds is set if this member may not bootstrap a group, whatever an earlier start was allowed to do. While it has
+	// no data, its vote in the group's first election counts only if all voters agree.
 	NeverFounds bool
 	// StrictMembership makes this member reject any leader or candidate that it can't confirm to be a voter. It has no
 	// effect while the member has no data; see unknown_peers.go.
@@ -97,12 +99,16 @@ type Roster struct {
 	// move records whether this member has moved, or is a copy; see copies.go.
 	move ownMove
 
-	// mismatches lists peers from a separately bootstrapped group with this group's name; see group_identity.go.
+	// mismatches lists peers that are, or may be, in a separately bootstrapped group with this group's name; see group_identity.go.
 	mismatches []mismatch
 	// originCheck keeps an empty member out of another deployment; see other_deployments.go.
 	originCheck inquiry
 	// peersOrigin is the origin of the group that runs at the addresses in Identity.Peers, or 0 if originCheck has not found it.
 	peersOrigin uint32
+	// foundedOrigin is the origin in the last answer of one of Identity.Peers whose group has had a leader, or 0.
+	foundedOrigin uint32
+	// doubtSentAt is when this member last told a leader that it can't prove its group, or 0.
+	doubtSentAt time.Duration
 
 	// peerCheck asks the voters about an unknown peer that tries to lead; see unknown_peers.go. It is reset on contact with a
 	// leader, or once the answers justify rejecting the peer.
@@ -139,6 +145,9 @@ type times struct {
 	// mismatch is how long a peer from another group stays in Status.MismatchedPeers after its last message. It spans
 	// at least two vote requests, so a peer that keeps campaigning stays listed.
 	mismatch time.Duration
+	// doubt is the same for Status.DoubtedPeers and Status.DoubtingPeers. It spans two of the rare heartbeats that an idle leader
+	// sends to a silent follower.
+	doubt time.Duration
 	// inquiry is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
 	// would have answered by then, or elected a leader. An empty member waits as long for an answer from Options.Peers.
 	inquiry time.Duration
@@ -148,10 +157,11 @@ type times struct {
 }
 
 // Retime sets the member's timeouts, from which the roster's own durations derive.
-func (r *Roster) Retime(election, heartbeat, contact, removedPause time.Duration) {
+func (r *Roster) Retime(election, heartbeat, contact, removedPause, probe time.Duration) {
 	r.times = times{
 		election: election, heartbeat: heartbeat, contact: contact, removedPause: removedPause,
 		outsiderTerm: OutsiderPause * election, mismatch: 5 * election, inquiry: 4 * election, search: election / 2,
+		doubt: 2 * probe,
 	}
 }
 
@@ -197,6 +207,7 @@ func (r *Roster) In(m Member, o *Identity, log *raftlog.Log, f Facts) *View {
 // Start checks whether the member has moved, and plans the first search for its peers.
 func (v *View) Start() {
 	v.searchAt = v.now + v.times.search
+	v.recallServed()
 	v.noteOwnMove()
 }
 

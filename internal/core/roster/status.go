@@ -24,6 +24,9 @@ type Status struct {
 	Avoided []raft.Peer
 	// MismatchedPeers lists the peers from another group of the same name; see group_identity.go.
 	MismatchedPeers []raft.PeerID
+	// DoubtedPeers lists the callers that this empty member ignores, because none of Identity.Peers answers for their group.
+	// DoubtingPeers lists the peers that ignore this leader for that reason. See other_deployments.go.
+	DoubtedPeers, DoubtingPeers []raft.PeerID
 	// Refused lists peers whose messages this member has rejected, up to a fixed number of peers. It must not be
 	// modified.
 	Refused []Refused
@@ -40,6 +43,7 @@ func (v *View) Status() Status {
 	return Status{
 		ChecksUnknownPeer: v.peerCheck.isOpen, AcceptedUnknown: v.acceptedUnknown, Superseded: v.superseded(),
 		Relocated: v.addresses.RelocatedIn(v.configuration()), Avoided: v.avoidedPeers(), MismatchedPeers: v.MismatchedPeers(),
+		DoubtedPeers: v.doubtedPeers(), DoubtingPeers: v.DoubtingPeers(),
 		Refused: slices.Clip(v.refused), Refusals: v.refusals,
 		ContradictedBy: v.contradictedBy(), Survivors: slices.Clone(v.survivors),
 	}
@@ -53,5 +57,5 @@ func (v *View) Summary() (refused, avoided int, acceptedUnknown raft.PeerID) {
 // HasProblem reports whether the roster has a finding that only the full [Status] can describe.
 func (v *View) HasProblem() bool {
 	return v.superseded() || v.contradictedBy() != "" ||
-		len(v.MismatchedPeers())+len(v.addresses.RelocatedIn(v.configuration())) > 0
+		len(v.MismatchedPeers())+len(v.DoubtingPeers())+len(v.addresses.RelocatedIn(v.configuration())) > 0
 }

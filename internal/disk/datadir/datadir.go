@@ -109,6 +109,26 @@ func (d Dir) replaceFile(base string, data []byte) error {
 	return files.SyncDir(d.Path)
 }
 
+// loadFile decodes the first maxBytes of a file at the top of the directory. It returns the zero value if there is no such file.
+func (d Dir) loadFile[T any](base string, maxBytes int64, decode func([]byte) (T, error)) (T, error) {
+	var none, value T
+	name := filepath.Join(d.Path, base)
+	f, err := d.files().OpenRead(name)
+	if errors.Is(err, os.ErrNotExist) {
+		return none, nil
+	} else if err != nil {
+		return none, err
+	}
+	data, err := io.ReadAll(io.NewSectionReader(f, 0, maxBytes))
+	if err = errors.Join(err, f.Close()); err == nil {
+		value, err = decode(data)
+	}
+	if err != nil {
+		return none, fmt.Errorf("read %s: %w", name, err)
+	}
+	return value, nil
+}
+
 // HasLog reports whether a log may have been created in the directory.
 func (d Dir) HasLog() bool {
 	_, err := d.files().List(filepath.Join(d.Path, logDir))

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 
@@ -36,21 +34,7 @@ func (d Dir) SaveResults(table []byte) error {
 
 // LoadResults returns the table that [Dir.SaveResults] last stored, or nil if there is none.
 func (d Dir) LoadResults() (table []byte, err error) {
-	name := filepath.Join(d.Path, resultsFile)
-	f, err := d.files().OpenRead(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(io.NewSectionReader(f, 0, maxResultsBytes))
-	if err = errors.Join(err, f.Close()); err == nil {
-		table, err = decodeResults(data)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	return table, nil
+	return d.loadFile(resultsFile, maxResultsBytes, decodeResults)
 }
 
 func encodeResults(table []byte) []byte {

@@ -4,10 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"path/filepath"
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
@@ -26,22 +22,8 @@ func (d Dir) SaveCheckpoint(k core.WitnessCheckpoint) error {
 }
 
 // LoadCheckpoint returns the value that [Dir.SaveCheckpoint] last stored, or zero if there is none.
-func (d Dir) LoadCheckpoint() (k core.WitnessCheckpoint, err error) {
-	name := filepath.Join(d.Path, checkpointFile)
-	f, err := d.files().OpenRead(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return k, nil
-	} else if err != nil {
-		return k, err
-	}
-	data, err := io.ReadAll(io.NewSectionReader(f, 0, int64(checkpointBytes)))
-	if err = errors.Join(err, f.Close()); err == nil {
-		k, err = decodeCheckpoint(data)
-	}
-	if err != nil {
-		return k, fmt.Errorf("read %s: %w", name, err)
-	}
-	return k, nil
+func (d Dir) LoadCheckpoint() (core.WitnessCheckpoint, error) {
+	return d.loadFile(checkpointFile, int64(checkpointBytes), decodeCheckpoint)
 }
 
 func encodeCheckpoint(k core.WitnessCheckpoint) []byte {

@@ -28,7 +28,7 @@ func WhyGivenUp(s *core.Status) string {
 			"and move the directory's contents away. " + addAgain + ". To keep this data instead, stop the " +
 			"recovered group, and recover with this directory; see docs/RUNBOOK.md#a-lost-majority-has-started-again"
 	case s.ContradictedBy != "":
-		return fmt.Sprintf("this member has committed entries that its leader %s lacks, %s", s.ContradictedBy, keepDirectory)
+		return fmt.Sprintf("this member may have committed entries that its leader %s lacks, %s", s.ContradictedBy, keepDirectory)
 	case s.RecoveredWithout != "":
 		return fmt.Sprintf("%s says that the group was recovered without this member. Stop it, and "+
 			"move its directory's contents away. %s; see docs/RUNBOOK.md#a-lost-majority-has-started-again",

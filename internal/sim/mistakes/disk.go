@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -23,6 +24,7 @@ type disk struct {
 	entries  []raft.Entry
 	snapshot snapshot
 	record   discovery.Record
+	served   core.Served
 	// hadLog is set if the log is gone, while the directory's record of the stores shows that the log had entries.
 	hadLog bool
 }

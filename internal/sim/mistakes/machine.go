@@ -85,7 +85,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 	}
 	c, err := membertest.Start(core.Options{
 		Group: "g", ID: m.ID, Addr: m.Addr, AddrIsExact: w.fleet != nil, Peers: given, NeverFounds: !mayBootstrap, Foreign: m.older,
-		Origin: m.disk.record.Origin, Witness: m.isWitness(),
+		Origin: m.disk.record.Origin, LastServed: m.disk.served, Witness: m.isWitness(),
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
 		Schema: m.schema, CheckCommand: m.commandCheck(),
@@ -156,6 +156,7 @@ func (m *machine) input(f func(now time.Duration)) {
 	for f(now); m.member.Take(now, &m.out); {
 		m.carryOut(now, &m.out)
 	}
+	m.disk.served = m.member.Served()
 	if hint, ok := m.member.CommitHint(); ok && m.w.RememberCommit && !m.older {
 		m.commitHint = hint
 	}
