@@ -43,12 +43,18 @@ func (v *View) loneFounder() bool {
 //
 // A group imported from a backup believes only a leader. The import may be replacing a group that has lost its quorum,
 // and the survivors must not stop it.
+//
+// A member that may no longer bootstrap stops only for a leader with the same origin and another life ID. Its operator may have
+// founded the group anew after a lost quorum, and only a leader proves that the old group still has one.
 func (v *View) meetsOldGroup(m *raft.Message) bool {
-	if v.o.NeverFounds || !v.loneFounder() || !v.votes() {
+	if !v.loneFounder() || !v.votes() {
 		return false
 	}
 	origin := v.configuration().Origin
 	sameOrigin, imported := originOf(m.Body) == origin, origin != v.o.Peers.Origin
+	if v.o.NeverFounds {
+		return ClaimsToLead(m) && sameOrigin && m.Envelope.Life != 0
+	}
 	if ClaimsToLead(m) {
 		return m.Envelope.Member || sameOrigin
 	}
