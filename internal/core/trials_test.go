@@ -238,3 +238,25 @@ func TestDivergedLeaderTriesNoCommand(t *testing.T) {
 	require.Empty(t, b.commands())
 	require.ErrorIs(t, b.placed[0].Err, raft.ErrTransferring, "the caller tries the next leader")
 }
+
+func TestDivergedLeaderWithoutASuccessorRefusesCommands(t *testing.T) {
+	c, a, b := newTryingCluster(t)
+	a.must(message.Edit{Kind: message.EditPriority, Peers: []raft.Peer{{ID: "b", Priority: raft.NeverLeader}, {ID: "c", Priority: raft.NeverLeader}}})
+	a.propose("queued")
+	c.settle()
+
+	a.name("a")
+	a.judge()
+	a.propose("own")
+	b.propose("forwarded")
+	c.settle()
+
+	require.Len(t, a.placed, 2)
+	require.Len(t, b.placed, 1)
+	for _, p := range append(a.placed, b.placed...) {
+		require.ErrorIs(t, p.Err, raft.ErrDiverged)
+	}
+	a.must(message.Edit{Kind: message.EditPriority, Peers: []raft.Peer{{ID: "b"}}})
+	c.pass(5 * testElection)
+	require.Equal(t, Leader, b.role, "the advice of the error helps")
+}

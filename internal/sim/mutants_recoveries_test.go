@@ -52,10 +52,19 @@ var coreTestMutants = []mutant{
 		{"l.awaitResetToDamaged(start.Last)", ""}}},
 	{"any number of commands may wait for room", "internal/core/forwarding.go", [][2]string{
 		{"case h.bytes+bytes > c.o.MaxPendingBytes,", "case false,"}}},
+	{"members: an empty member doubts its group after one lost question", "internal/core/roster/other_deployments.go", [][2]string{
+		{"if check.hasTimedOut(&v.times) {", "if check.waited > 0 {"}}},
+	{"members: a peer's stored address is not tried", "internal/core/roster/addresses.go", [][2]string{
+		{"Choices(id, stored.Addr, ", "Choices(id, stored.Addr[:0], "}}},
+	{"members: an outdated record of an address counts", "internal/core/roster/copies.go", [][2]string{
+		{"v.o.LastServed == v.ownAddrs()", "v.o.LastServed.Given == v.ownAddrs().Given"}}},
+	{"members: a diverged leader without a successor accepts commands", "internal/core/admission.go", [][2]string{
+		{"&& c.trialsAreBlocked():", "&& false:"}}},
+	{"members: a diverged leader without a successor keeps its queue", "internal/core/hooks.go", [][2]string{{"c.refuseBlockedTrials()", ""}}},
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "SlowCommandIsNotReplayed|NoLostBatchOvertakes|AwaitsItsTrial|DivergedLeaderTriesNo|LateVotesElectNo|AbandonedRecovery|UncommittedRecovery|SecondRecoveryReplaces|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
+const coreTests = "SlowCommandIsNotReplayed|NoLostBatchOvertakes|AwaitsItsTrial|DivergedLeaderTriesNo|LateVotesElectNo|AbandonedRecovery|UncommittedRecovery|SecondRecoveryReplaces|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags|NoDoubtForLost|TriesTheStoredAddress|RecordCountsOnly|WithoutASuccessor"
 
 // nodeTestMutants are defects that depend on a member's files, transport, options or callers. The tests of package node must
 // find them.
