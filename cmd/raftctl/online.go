@@ -54,8 +54,8 @@ func (t *tool) addCommand() *cobra.Command {
 	var learner, witness bool
 	var removed []string
 	c := &cobra.Command{Use: "add ID=HOST:PORT...", Short: "Add members, or replace some",
-		Long: `Start the new members first, with empty directories and BootstrapNever. Give them the same Peers
-as the others. The command returns when they have caught up and are members. With --remove,
+		Long: `Start the new members first, with empty directories and BootstrapNever. Give them the present members
+as Peers. The command returns when they have caught up and are members. With --remove,
 others leave in the same step.
 
 An autopilot keeps an odd number of voters, at most its --voters, so it soon demotes one of four.
