@@ -114,6 +114,9 @@ type Config struct {
 
 	holdVersion  *uint32 // upper limit for Node.Version, or nil
 	witnessLimit int64   // overrides Node.Snapshot.CatchUpBytes on a witness, unless it is 0
+	plainPorts   plainPorts
+	// tlsOptions are further options for a transport that has TLS.
+	tlsOptions []tcptransport.Option
 	// stateLocation can override Node.State.
 	stateLocation stateLocation
 	// neverVerify disables the automatic checks that all members have the same state, which run by default.
@@ -127,8 +130,12 @@ type Config struct {
 // ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. opts are applied after the
 // options derived from c. The caller closes the transport after its members have stopped.
 //
-// It refuses to listen or dial beyond loopback without TLS, unless PlainRaft is set.
+// It refuses to listen or dial beyond loopback without TLS, unless PlainRaft is set. It also refuses --plain-ports, which only
+// [Run] and its siblings support. To get the same effect, pass two transports to transport.Either.
 func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transport, error) {
+	if len(c.plainPorts) > 0 {
+		return nil, badsetting.Mark(errOwnTransport)
+	}
 	if err := errors.Join(c.check(), c.checkRaft()); err != nil {
 		return nil, badsetting.Mark(err)
 	}
@@ -140,6 +147,7 @@ func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transpor
 	}
 	if c.TLS != "" {
 		own = append(own, tcptransport.WithTLSFiles(c.tlsFiles()))
+		own = append(own, c.tlsOptions...)
 	}
 	if c.PlainRaft {
 		own = append(own, tcptransport.WithPlaintext())

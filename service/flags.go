@@ -29,6 +29,7 @@ import (
 //	--http                where it serves clients, probes and operators; default 127.0.0.1:8080
 //	--tls                 the directory with tls.crt, tls.key and ca.crt
 //	--plain-raft          let members talk beyond loopback without TLS
+//	--plain-ports         while the group turns TLS on: the members' ports that have no TLS
 //	--plain-http          serve HTTP instead of HTTPS, also beyond loopback
 //	--compress-raft       compress entries and snapshots between the members that have this flag
 //	--typed-state         memory or disk; default: disk if the program sets Node.State
@@ -124,6 +125,7 @@ func (c *Config) defineProcess(f *flag.FlagSet) {
 		"whose password is $"+c.variable("password"))
 	f.StringVar(&c.TLS, "tls", c.TLS, "`directory` with tls.crt, tls.key and ca.crt")
 	f.BoolVar(&c.PlainRaft, "plain-raft", c.PlainRaft, "let members talk beyond loopback without TLS")
+	f.Func("plain-ports", "`port,...` at which members have no TLS despite --tls, while a running group turns TLS on", c.plainPorts.set)
 	f.BoolVar(&c.PlainHTTP, "plain-http", c.PlainHTTP,
 		"serve HTTP instead of HTTPS, also beyond loopback")
 	f.BoolVar(&c.CompressRaft, "compress-raft", c.CompressRaft,

@@ -88,9 +88,7 @@ func (c *Config) openPod() (*pod, []tcptransport.Option, error) {
 		return nil, nil, fmt.Errorf("service: %s is set, but: %w", statefulSetVariable, err)
 	}
 	opts := []tcptransport.Option{mesh.Convert[tcptransport.Option](mesh.WithLookup(set.LookupIP))}
-	if c.TLS != "" {
-		opts = append(opts, tcptransport.WithIdentity(set.Members))
-	}
+	c.tlsOptions = []tcptransport.Option{tcptransport.WithIdentity(set.Members)}
 	return c.newPod(set, set.Self), opts, nil
 }
 

@@ -20,6 +20,9 @@ var errNoRaftPort = errors.New("this process has no seeds, so it has opened no p
 // openTransport returns the transport between members. A group of one without TLS gets no port, because it has nobody
 // to talk to, and any local process could use the port to read and change the data.
 func (c *Config) openTransport(opts []tcptransport.Option) (transport.Transport, error) {
+	if len(c.plainPorts) > 0 {
+		return c.listenWithPlainPorts(opts)
+	}
 	if !c.isAlone() || len(c.Node.Learners) > 0 || c.TLS != "" {
 		return c.ListenRaft(opts...)
 	}

@@ -1,7 +1,7 @@
 // Package transport connects the members of raft groups.
 //
 // To run members, choose a transport and pass it to them as node.Options.Transport. Use package grpctransport or
-// tcptransport in production, and a [Network] in tests.
+// tcptransport in production, and a [Network] in tests. To change the transport of a running group, use [Either].
 //
 // To write a transport of your own, implement [Transport]. [Encode] and [Decode] turn messages into
 // bytes and back, [EncodeRequest] and [DecodeRequest] do the same for requests, and a [Registry]

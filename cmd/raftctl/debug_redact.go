@@ -35,7 +35,7 @@ var safeKinds = wordSet(`slow silent unreachable stalled behind blocked no-leade
 	not-atomic unguarded calls-refused held clock time-ahead moved unreported unasked missing unconfirmed directory crashing restarts
 	no-way-back archive-needed
 	archive-short few-voters restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low
-	logger-blocked`)
+	logger-blocked plain-text`)
 
 // safeLabels are the labels of members that this library reads, besides the admin URL.
 var safeLabels = wordSet("zone rank learner jraft/version jraft/feeds jraft/expiring-keys jraft/request-keys")

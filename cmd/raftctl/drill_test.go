@@ -49,7 +49,7 @@ func TestLongDrills(t *testing.T) {
 
 // Every procedure that the manual shows as commands has a test that follows it, and the reverse.
 func TestEveryProcedureHasADrill(t *testing.T) {
-	followed := slices.Concat(production, routine)
+	followed := slices.Concat(production, routine, transportSteps, tlsFlags)
 	for _, table := range []map[string]func(*drill){drills, rareDrills, autopilotDrills} {
 		followed = slices.AppendSeq(followed, maps.Keys(table))
 	}
@@ -85,6 +85,7 @@ func sections(t *testing.T) map[string][]string {
 	for _, page := range []string{
 		"operate/DEPLOY", "SECURITY", "operate/ROUTINE_TASKS", "BACKUPS", "service/POINT_IN_TIME_RECOVERY",
 		"RUNBOOK", "operate/AUTOPILOT", "service/TIMERS_AND_FEEDS", "operate/WITNESSES", "library/EMBEDDING", "cluster/HOSTS",
+		"operate/CHANGE_TRANSPORT",
 	} {
 		text, err := os.ReadFile("../../docs/" + page + ".md")
 		require.NoError(t, err)

@@ -30,6 +30,12 @@ type InMemory struct{}
 
 func (InMemory) inMemory() {}
 
+// IsInMemory reports whether a transport embeds [InMemory].
+func IsInMemory(t Transport) bool {
+	_, ok := t.(interface{ inMemory() })
+	return ok
+}
+
 // Facts are the inputs of the rule.
 type Facts struct {
 	Mode Mode
@@ -43,7 +49,7 @@ type Facts struct {
 // FactsOf returns the facts that a member's options give. addrs are the addresses of its initial peers, or of its seeds.
 func FactsOf(mode Mode, t Transport, addrs []string) Facts {
 	f := Facts{Mode: mode}
-	if _, ok := t.(interface{ inMemory() }); ok {
+	if IsInMemory(t) {
 		return f
 	}
 	// A member in a group of another Raft library bootstraps as that library's members do; see transport.Foreign.

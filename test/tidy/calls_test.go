@@ -26,6 +26,7 @@ var mayPanic = allowance{
 	"internal/kv/kvtest/kvtest.go:store.check":                    "fails the test that misuses a store",
 	"internal/kv/kvtest/kvtest.go:store.Close":                    "fails the test that misuses a store",
 	"admin/abort.go:abort":                                        "how net/http is told to break a connection",
+	"transport/either.go:Either":                                  "a nil argument is a mistake in the program, and would otherwise panic in an event loop",
 	"internal/sim/heal.go:Cluster.endIfStateWithheld":             "ends a simulated run; recovered by it",
 
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/jraft-go/jraft/internal/net/encryption"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -19,12 +20,15 @@ import (
 
 // Transport is a [transport.Transport] over gRPC. All methods may be called concurrently.
 type Transport struct {
+	encryptionMark
 	o        options
 	mesh     *mesh.Transport
 	listener net.Listener
 	server   *grpc.Server
 	health   *health.Server // nil if the application has its own health service
 }
+
+type encryptionMark = encryption.Mark
 
 var _ transport.Transport = (*Transport)(nil)
 
@@ -37,6 +41,7 @@ var _ transport.Transport = (*Transport)(nil)
 func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	t := &Transport{o: newOptions(opts)}
 	t.o.shared.SharesServer = t.o.server != nil
+	t.encryptionMark = encryption.New(t.o.shared.TLS != nil)
 	if t.mesh, err = mesh.New(t.o.shared, carrier{&t.o}); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/net/encryption"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -12,10 +13,13 @@ import (
 
 // Transport is a [transport.Transport] over TCP. All methods may be called concurrently.
 type Transport struct {
+	encryptionMark
 	o        *mesh.Options
 	mesh     *mesh.Transport
 	listener net.Listener
 }
+
+type encryptionMark = encryption.Mark
 
 var _ transport.Transport = (*Transport)(nil)
 
@@ -32,6 +36,7 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 			opt(&options{t.o})
 		}
 	}
+	t.encryptionMark = encryption.New(t.o.TLS != nil)
 	if t.mesh, err = mesh.New(t.o, carrier{t.o}); err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ func (o *Options) checkExposure(a net.Addr) error {
 	}
 	return fmt.Errorf("%s is beyond loopback, and without TLS whoever reaches it can read and change all data: "+
 		"use WithTLSFiles, or WithPlaintext on a network that only members reach. A group that runs without TLS needs "+
-		"WithPlaintext until all its members restart with TLS", a)
+		"WithPlaintext until it has turned TLS on; see transport.Either", a)
 }
 
 // closableListener wraps the application's listener, and guarantees that Close unblocks Accept. Some listeners that

@@ -43,6 +43,7 @@ type Facts struct {
 	LowDisk       string // the warning that the disk is getting too small for the state, if it is
 	Unreachable   map[raft.PeerID]error
 	ListenerError error
+	HasPlainText  bool // the transport accepts plain text beside TLS
 	Overload      *Overload
 	Hung          error // says which command does not return from its trial
 	SaveError     error // the error of the last attempt to take a snapshot
@@ -101,6 +102,7 @@ const (
 	MemoryLow  = "memory-low"
 	StateWaits = "state-waits"
 	DiskLow    = "disk-low"
+	PlainText  = "plain-text"
 )
 
 type judge struct {

@@ -119,6 +119,10 @@ func (j *judge) judgeSelf() {
 	if j.LowMemory != "" {
 		j.warn(j.ID, MemoryLow, "%s", j.LowMemory)
 	}
+	if j.HasPlainText {
+		j.warn(j.ID, PlainText, "still uses plain text beside TLS, and whoever reaches a plain port can read and change all data: "+
+			"once all members have moved to TLS, restart it with TLS alone")
+	}
 	if at := j.CertificateExpires; !at.IsZero() {
 		add(j.Now.After(at), Certificate, "its certificate has expired: renew it")
 		add(!j.Now.After(at), Certificate, "its certificate expires soon, at %v: renew it",

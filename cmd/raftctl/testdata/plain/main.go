@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -22,7 +21,6 @@ import (
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport/tcptransport"
 )
 
 const cluster = "kv"
@@ -99,12 +97,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	var security []tcptransport.Option
-	if *tlsDir != "" {
-		file := func(name string) string { return filepath.Join(*tlsDir, name) }
-		security = append(security, tcptransport.WithTLSFiles(file("tls.crt"), file("tls.key"), file("ca.crt")))
-	}
-	transport, err := tcptransport.Listen(*raftAddr, security...)
+	transport, err := listen()
 	if err != nil {
 		return err
 	}
