@@ -168,8 +168,12 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 // judgeStorage finds the problems that keep a follower from storing entries. It returns true if there are none.
 func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bool {
 	if p.Contradicts {
-		j.problem(p.ID, Mismatched, "it has committed entries that the leader lacks, %s", keepDirectory)
+		j.problem(p.ID, Mismatched, "it may have committed entries that the leader lacks, %s", keepDirectory)
 		j.problem(p.ID, NoVote, "it does not follow the leader, so it counts toward no majority")
+		return false
+	}
+	if slices.Contains(j.Status.DoubtingPeers, p.ID) {
+		j.problem(p.ID, Silent, "%s", core.WhyPeerDoubts)
 		return false
 	}
 	before := len(j.Problems)
