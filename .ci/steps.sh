@@ -103,7 +103,7 @@ need_race_detector() {
 }
 
 # These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
-unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|catalogue|compat|deploy|kubernetes|systems|tenants|options|protections|matrix|careless))'
+unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|catalogue|compat|deploy|kubernetes|systems|tenants|options|protections|matrix|careless|routine))'
 
 # The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
@@ -370,6 +370,8 @@ step_histories() {
     JRAFT_LONG=1 go -C test test -count=1 -vet=off ./internal/history -run 'TestHistories|TestLongCrashes' \
         -histories "${HISTORIES:-1000}" -fresh -all-crashes -timeout 0
 }
+
+step_routine() { cd test && gotest ./routine -run TestYears -years "${YEARS:-500}" -from "$(date +%s)" -timeout 0; }
 
 step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCostsGrow -large -timeout 0 -v; }
 

@@ -35,7 +35,7 @@ const (
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
 		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants)
+		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants, routineMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -70,6 +70,7 @@ func TestMutants(t *testing.T) {
 	t.Run("tests of the core", func(t *testing.T) { failSeeded(t, list, coreTestMutants, "../core", coreTests) })
 	t.Run("tests of node", func(t *testing.T) { failSeeded(t, list, nodeTestMutants, "../../node", nodeTests) })
 	t.Run("tests of the careless operator", func(t *testing.T) { failCareless(t, list) })
+	t.Run("tests of routine", func(t *testing.T) { failSeeded(t, list, routineMutants, "../../test/routine", "Test", "-years", "40") })
 	t.Run("keeping up", func(t *testing.T) { failSeeded(t, list, keepUpMutants, "../../service", "KeepsUp") })
 	t.Run("full start", func(t *testing.T) { failSeeded(t, list, fullStartMutants, "../../service", "OnceItsDiskHasRoom") })
 	t.Run("nodes with wrong names", func(t *testing.T) { failSeeded(t, list, nameMutants, "../net/mesh", "NamesUnderFaults") })
