@@ -146,6 +146,7 @@ longest=(
     './cluster TestLongThousandGroupsSleepUntilTheirAlarms'              # TestGroupsSleepUntilTheirAlarms
     './cluster TestLongClusterConvergesAfterRandomFaults'                # TestHistories
     './cmd/raftctl TestLongDrillsCopyManyRecordsBack'                    # TestLongDrills
+    './cmd/raftctl TestLongClusterTurnsTLSOn'                            # TestLongServiceTurnsTLSOn
     './examples/queue TestLongTutorialOutside'                           # TestTutorial
     './test/tidy TestLongFirstChange'                                    # TestSeeds and TestMutants, without the page
     './test/internal/history TestLongCrashes'                            # TestLongMoveOutlivesTheLeaderOfTheDirectory
