@@ -92,7 +92,13 @@ var nodeTestMutants = []mutant{
 		{"if err := c.checkSize(conf, target); err != nil {", "if err := error(nil); err != nil {"}}},
 	{"pings keep the pace of a timeout that was lowered", "internal/core/observe/observe.go", [][2]string{
 		{"s.pingAt = min(s.pingAt, now+interval)", ""}, {"f.pingAt = min(f.pingAt, now+interval)", ""}}},
+	{"calls wait for room without a bound", "internal/engine/calls/room.go", [][2]string{
+		{"|| waiting > maxAwaitingRoom {", "{"}}},
+	{"a call without a key does not wait for room", "internal/engine/calls/room.go", [][2]string{
+		{"if call.Deadline == 0 ||", "if true ||"}}},
+	{"the group's time ignores a log that is ahead", "internal/engine/replica/entry_time.go", [][2]string{
+		{"r.logClock.group.Applied(r.Now(), t)", ""}}},
 }
 
 // nodeTests are the tests that find nodeTestMutants.
-const nodeTests = "ErrorOfOneDisk|CallThatWaitsFails|DivergedLeaderDoesNoWork|OfAnotherGroup$|ConfigurationMustFit|PingsFollowALoweredTimeout"
+const nodeTests = "ErrorOfOneDisk|CallThatWaitsFails|DivergedLeaderDoesNoWork|OfAnotherGroup$|ConfigurationMustFit|PingsFollowALoweredTimeout|Waits?ForRoom|NowIsTheTime"

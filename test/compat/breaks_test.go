@@ -25,6 +25,7 @@ var outsideThePromise = []string{
 	"./ballotbox.Box: removed",
 	"./logmanager.NewTail: removed",
 	"./logmanager.Tail: removed",
+	"./node.(*applyOptions).LimitRequestTo: changed from func(*github.com/jraft-go/jraft/internal/bridge.FirstCommands) to func(*github.com/jraft-go/jraft/internal/extension.FirstCommands)",
 	"./replicator.New: changed from func(github.com/jraft-go/jraft/raft.PeerID, github.com/jraft-go/jraft/raft.Index, Limits, time.Duration, time.Duration) *Progress to func(Member, github.com/jraft-go/jraft/raft.PeerID, Limits, uint32, bool) Replicator",
 	"./replicator.Progress: removed",
 }
