@@ -364,6 +364,8 @@ step_matrix() { cd test && gotest ./matrix -run '^TestMatrix$' -cells . -timeout
 step_fresh() {
     FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds
     gotest ./internal/sim -run 'TestScenarioOffers$' -from "$(date +%s)" -offer-seeds $((${SEEDS:-10000} / 10)) -timeout 0
+    gotest ./internal/sim -run 'TestScenarioPipelines$' -from "$(date +%s)" -pipeline-seeds $((${SEEDS:-10000} / 10)) -timeout 0
+    gotest ./node -run TestPipelinesUnderFaults -pipeline-seeds 100 -timeout 0
 }
 
 step_histories() {

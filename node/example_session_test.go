@@ -79,3 +79,40 @@ func ExampleSession() {
 	fmt.Println(r.Value, err)
 	// Output: 1 <nil>
 }
+
+// One goroutine sends many commands without waiting for each. They are applied in their order, each once.
+func ExampleSession_Submit() {
+	ctx := context.Background()
+	dir, err := os.MkdirTemp("", "session")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	n, err := node.Start(node.Options{
+		ID:           "n1",
+		Dir:          dir,
+		Peers:        []raft.Peer{{ID: "n1", Addr: "localhost:7000"}},
+		StateMachine: &counter{},
+		Transport:    transport.NewNetwork(1).Transport("localhost:7000"),
+	})
+	if err != nil {
+		panic(err)
+	}
+	defer n.Stop(ctx)
+
+	session, err := n.NewSession(ctx)
+	if err != nil {
+		panic(err)
+	}
+	defer session.Close(ctx) // waits for the callbacks
+
+	for _, row := range []string{"a", "b", "c"} {
+		session.Submit(ctx, []byte("add one"), func(r node.Result, err error) {
+			fmt.Println("row", row, "counts to", r.Value, err)
+		})
+	}
+	// Output:
+	// row a counts to 1 <nil>
+	// row b counts to 2 <nil>
+	// row c counts to 3 <nil>
+}

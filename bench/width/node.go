@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -67,6 +68,38 @@ func sessionWrites(count int) (feature, baseline load) {
 		sessions[i] = must(n.NewSession(ctx))
 	}
 	return callers(count, func(caller, _ int) { must(sessions[caller].Apply(ctx, command)) }), writes(n, count, command)
+}
+
+// submitFunc is Node.SubmitWait or Session.Submit.
+type submitFunc func(context.Context, []byte, func(node.Result, error), ...node.ApplyOption)
+
+// pipelinedWrites sends commands from one goroutine of a member. Member 0 leads.
+func pipelinedWrites(member int) func(int) (feature, baseline load) {
+	return func(bytes int) (feature, baseline load) {
+		n, cmd := start(3, newCounter)[member], make([]byte, bytes)
+		// Look the method up, so that this file also compiles with an earlier release.
+		session := any(must(n.NewSession(ctx))).(interface {
+			Submit(context.Context, []byte, func(node.Result, error), ...node.ApplyOption)
+		})
+		return submitted(session.Submit, cmd), submitted(n.SubmitWait, cmd)
+	}
+}
+
+func submitted(submit submitFunc, cmd []byte) load {
+	return func(n int) int {
+		n = max(n, 10_000) // so that the pipeline is full for most of the time
+		var pending sync.WaitGroup
+		pending.Add(n)
+		done := func(_ node.Result, err error) {
+			check(err)
+			pending.Done()
+		}
+		for range n {
+			submit(ctx, cmd, done)
+		}
+		pending.Wait()
+		return n
+	}
 }
 
 func followedWrites(readers int) (feature, baseline load) {

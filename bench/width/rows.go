@@ -21,6 +21,8 @@ var rows = []row{
 	{"key", "no key", "callers", [2]int{1, busy}, keyedWrites(countResult)},
 	{"key-struct", "no key", "callers", [2]int{1, busy}, keyedWrites(structResult)},
 	{"session-struct", "no session", "callers", [2]int{1, busy}, sessionWrites},
+	{"pipeline", "SubmitWait", "bytes", [2]int{128, 4096}, pipelinedWrites(0)},
+	{"follower-pipeline", "SubmitWait", "bytes", [2]int{128, 4096}, pipelinedWrites(1)},
 	{"follow-log", "no reader", "readers", [2]int{1, 10}, followedWrites},
 	{"read-log", "ten entries of a long read", "entries", [2]int{10_000, 100_000}, logPages},
 	{"backup", "a file copy", "MiB", [2]int{4, 40}, backups},

@@ -26,7 +26,9 @@ const (
 	Revision1 Revision = 1
 	// Oldest is the revision of [OldestRelease].
 	Oldest Revision = 7
-	Newest Revision = 7
+	// Pipelines adds the commands of a session that are applied in order, and the request that asks whether all members know them.
+	Pipelines Revision = 8
+	Newest             = Pipelines
 )
 
 // MaxBytes is an upper bound on the encoded size of the Envelope in a message that carries log entries.

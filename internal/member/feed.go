@@ -115,6 +115,9 @@ func (m *Member[C]) feedFetched(now time.Duration, in *Storage) error {
 
 // feedMessages passes messages and stream events to the core, in the order in which they arrived.
 func (m *Member[C]) feedMessages(now time.Duration, in *Inputs[C]) {
+	for i := range in.Messages {
+		m.revisions.note(&in.Messages[i], m.core)
+	}
 	next := 0
 	for _, e := range in.Streams {
 		for ; next < e.after; next++ {
@@ -159,6 +162,8 @@ func (m *Member[C]) feedAdmin(now time.Duration, in *Inputs[C]) {
 	for i := range in.Admin {
 		if a := &in.Admin[i]; a.Withdrawn != nil {
 			m.admin.Withdraw(a.Request.ID, a.Withdrawn)
+		} else if a.Request.Op == OpCheckPipelines {
+			a.Caller.AdminReplied(AdminReply{Err: m.revisions.checkPipelines(m.id, new(m.core.Status()))})
 		} else {
 			m.admin.Receive(now, a.Request, a.Caller)
 		}

@@ -40,6 +40,7 @@ type Member[C Proposer] struct {
 	resets    []Reset
 	installed Installed
 	tenure    tenure
+	revisions revisions
 
 	// shortcuts holds hints from the Raft core that save calls to it, such as "no more output". They expire with the
 	// next input, or at the end of the event loop iteration.

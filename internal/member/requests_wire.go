@@ -24,6 +24,9 @@ const (
 	// OpFindCaller asks any member whether a caller has been waiting for at least Patience for the command that ID names.
 	// The reply has Pending if so. The host answers this request, not the [AdminServer].
 	OpFindCaller AdminOp = 3
+	// OpCheckPipelines asks the leader whether all members understand the commands of a pipeline. The reply comes at once, and has
+	// [raft.ErrVersion] if not. The [Member] answers this request, not the [AdminServer].
+	OpCheckPipelines AdminOp = 4
 )
 
 // AdminRequest asks the leader for a membership change or a leadership transfer. Either may take long, so clients
@@ -156,7 +159,7 @@ func DecodeAdminRequest(b []byte) (AdminRequest, error) {
 		})
 	}
 	switch n := countEditsAndPeers(r.Edits); {
-	case r.Op < OpChangePeers || r.Op > OpFindCaller:
+	case r.Op < OpChangePeers || r.Op > OpCheckPipelines:
 		return AdminRequest{}, corrupt("unknown operation %d", w.Op)
 	case n > adminMaxNamed:
 		return AdminRequest{}, corrupt("too many edits and peers: %d", n)

@@ -186,7 +186,7 @@ func TestHostileAdminNumbers(t *testing.T) {
 	long := strings.Repeat("x", raft.MaxIDBytes+1)
 	for _, w := range []wireAdminRequest{
 		{Op: 1, Patience: math.MaxInt64}, {Op: 1, Patience: -1}, {Op: 1, IfIndex: adminMaxNumber},
-		{Op: 4},
+		{Op: 5},
 		{Op: 1, Patience: adminMaxPatience.Milliseconds() + 1}, {Op: 2, To: long}, {Op: 2, To: "a b"},
 		{Op: 1, Edits: make([]wireEdit, adminMaxNamed+1)},
 		{Op: 1, Edits: []wireEdit{{Kind: 1, Peers: make([]wirePeer, adminMaxNamed)}}},
@@ -236,7 +236,7 @@ func TestAdminWireRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		to := rapid.OneOf(id, rapid.Just(raft.PeerID(""))).Draw(t, "to")
 		r := AdminRequest{ID: rapid.Uint64().Draw(t, "id"),
-			Op:      AdminOp(rapid.IntRange(1, 3).Draw(t, "op")),
+			Op:      AdminOp(rapid.IntRange(1, 4).Draw(t, "op")),
 			IfIndex: raft.Index(number.Draw(t, "index")), To: to, Patience: time.Millisecond *
 				time.Duration(rapid.Int64Range(0, adminMaxPatience.Milliseconds()).Draw(t, "patience"))}
 		for range rapid.IntRange(0, 4).Draw(t, "edits") {

@@ -98,6 +98,10 @@ func (n *Numbers) Next() (number, answered uint64, ok bool) {
 // Answered records that the command with the given sequence number won't be retried. It reports whether the window of
 // outstanding commands has advanced, so that Next can assign more numbers.
 func (n *Numbers) Answered(number uint64) (room bool) {
+	if number == n.answered+1 && len(n.later) == 0 {
+		n.answered++
+		return true
+	}
 	if n.later == nil {
 		n.later = map[uint64]bool{}
 	}

@@ -25,7 +25,7 @@ type op struct {
 	chunk *chunk
 	// command is the client session command that this operation tries to commit, or nil if the operation uses no
 	// session.
-	command *sessionCommand
+	command sessionCaller
 	err     error
 
 	// proposal is the command that a write submits. It is stored here until the member calls op.Proposal.

@@ -49,6 +49,8 @@ type Config struct {
 	FollowerCommit bool
 	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.
 	Trials bool
+	// Pipelines makes every other client of a session send its commands as a pipeline.
+	Pipelines bool
 	// RememberCommit makes the members store their commit indexes, and start with them.
 	RememberCommit bool
 	// HostMemory, if not 0, is each host's budget for committed entries, and that for unwritten ones, in bytes.

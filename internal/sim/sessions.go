@@ -36,8 +36,19 @@ type sessionCommand struct {
 	over    bool
 }
 
+// sessionCaller gets the outcome of an attempt in a session.
+type sessionCaller interface {
+	// answered is called before settled if the attempt has a result.
+	answered(o *op, at raft.LogID, value any)
+	settled(o *op)
+}
+
 func (c *Cluster) startSessionClients() {
 	for i := range c.swarm.Visitors {
+		if c.Pipelines && i%2 == 0 {
+			(&pipelineClient{c: c, index: i, draw: swarm.NewStream(c.Seed, 8000+uint64(i))}).begin()
+			continue
+		}
 		v := &sessionClient{c: c, index: i, draw: swarm.NewStream(c.Seed, 8000+uint64(i))}
 		v.begin()
 	}

@@ -94,6 +94,7 @@ func TestTraces(t *testing.T) {
 var tracedSettings = map[string]func(*Config){
 	"Trials":         func(c *Config) { c.Trials = true },
 	"FollowerCommit": func(c *Config) { c.FollowerCommit, c.Trials = true, c.Seed%3 == 0 },
+	"Pipelines":      func(c *Config) { c.Pipelines = true },
 	"RememberCommit": func(c *Config) { c.RememberCommit = true },
 	"SlowAfter":      func(c *Config) { c.SlowAfter = 5 },
 	"Protocol":       func(c *Config) { c.Protocol = func(w Wire) Translator { return verbatim{w} } },

@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -92,24 +93,32 @@ func TestSession(t *testing.T) {
 	})
 }
 
-func TestSubmitWait(t *testing.T) {
+func TestPipeline(t *testing.T) {
 	onGroup(t, 3, func(g *group) {
-		ctx, n, commands := g.ctx, g.follower(), slices.Repeat([][]byte{addOne}, 100)
-		// readme:begin
-		var pending sync.WaitGroup
-		errs := make([]error, len(commands))
-		for i, command := range commands {
-			pending.Add(1)
-			n.SubmitWait(ctx, command, func(_ node.Result, err error) {
-				errs[i] = err // this callback must not block
-				pending.Done()
-			})
-		}
-		pending.Wait()
-		// readme:end
-		require.NoError(g, errors.Join(errs...))
+		require.NoError(g, importRows(g.ctx, g.follower(), slices.Repeat([][]byte{addOne}, 100)))
 		require.EqualValues(g, 100, g.count("n1"))
 	})
+}
+
+func importRows(ctx context.Context, n *node.Node, commands [][]byte) error {
+	// readme:begin
+	session, err := n.NewSession(ctx)
+	if err != nil {
+		return err
+	}
+	defer session.Close(ctx)
+	var pending sync.WaitGroup
+	errs := make([]error, len(commands))
+	for i, command := range commands {
+		pending.Add(1)
+		session.Submit(ctx, command, func(_ node.Result, err error) {
+			errs[i] = err // this callback must not block
+			pending.Done()
+		})
+	}
+	pending.Wait()
+	return cmp.Or(errs...) // all commands before the first error are applied
+	// readme:end
 }
 
 func TestQuery(t *testing.T) {

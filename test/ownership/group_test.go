@@ -193,6 +193,15 @@ func (g *group) useCalls(n *node.Node) {
 		_, err := n.Apply(ctx, []byte("add"))
 		require.NoError(t, err)
 		g.total++
+		session, err := n.NewSession(ctx)
+		require.NoError(t, err)
+		for range 2 {
+			command := []byte("add")
+			session.Submit(ctx, command, nil)
+			clear(command) // the session has not sent the second command yet, or may send it again
+			g.total++
+		}
+		require.NoError(t, session.Close(ctx))
 		_, err = n.Apply(ctx, nil, node.Once("no session of 16", 1))
 		require.Error(t, err)
 		g.take("errors", err)

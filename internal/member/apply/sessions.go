@@ -40,6 +40,9 @@ const (
 // ErrNoResult means that a command was applied, and only its result is missing.
 var ErrNoResult = errors.New("the command was applied, but its result is no longer available")
 
+// ErrOutOfOrder refuses an attempt of a pipeline's command. The pipeline retries, beginning with the missing command.
+var ErrOutOfOrder = fmt.Errorf("%w: the preceding command of the session has not been applied", raft.ErrBusy)
+
 // sessions remembers which commands of each session were applied, so that none is applied twice
 // (thesis §6.3).
 //
@@ -53,8 +56,10 @@ type sessions struct {
 	answers int
 	// bytes is the total size of the command results stored in all sessions.
 	bytes int
-	undo  sessionsUndo
-	keys  keys
+	// hadPipeline is true once the log has had a command with InOrder. Every member has then had to understand such commands.
+	hadPipeline bool
+	undo        sessionsUndo
+	keys        keys
 }
 
 func newSessions(l SessionLimits) *sessions {
@@ -94,6 +99,13 @@ func refused(o raft.Outcome, format string, args ...any) *settled {
 }
 
 func (s *session) find(number uint64) (i int, found bool) {
+	// A pipeline asks for its last command, or for the next one.
+	if n := len(s.answers); n > 0 && s.answers[n-1].number <= number {
+		if s.answers[n-1].number == number {
+			return n - 1, true
+		}
+		return n, false
+	}
 	return slices.BinarySearchFunc(s.answers, number, func(a answer, n uint64) int {
 		return cmp.Compare(a.number, n)
 	})
@@ -118,6 +130,7 @@ func (t *sessions) applying(c *message.Session) bool {
 // and store the result with [sessions.applied].
 func (t *sessions) take(c *message.Session) *settled {
 	e := t.byID[c.ID]
+	t.hadPipeline = t.hadPipeline || c.InOrder
 	switch {
 	case c.Op == message.SessionBegin:
 		if e == nil {
@@ -136,6 +149,9 @@ func (t *sessions) take(c *message.Session) *settled {
 	s := e.Value.(*session)
 	t.record(s, e)
 	t.order.MoveToBack(e)
+	if refusal := s.checkOrder(c); refusal != nil {
+		return refusal
+	}
 	t.settle(s, c.Answered)
 	i, found := s.find(c.Number)
 	sum := raft.Checksum(c.Command)
@@ -160,6 +176,25 @@ func (t *sessions) take(c *message.Session) *settled {
 		t.remove(t.order.Front())
 	}
 	return nil
+}
+
+// checkOrder refuses a new command of a pipeline whose predecessor was not applied. See docs/internals/decisions/0041-pipelines.md.
+//
+// Invariant: the last command that a pipeline has applied is in s.answers, because only a later command that is applied settles it.
+func (s *session) checkOrder(c *message.Session) *settled {
+	if !c.InOrder || c.Number <= s.answered || s.has(c.Number-1) || s.has(c.Number) {
+		return nil
+	}
+	if c.Answered == c.Number-1 {
+		// The client has had the predecessor's answer, so it will never send that command again.
+		return refused(raft.Unknown, "%w: a restored backup has undone the commands before command %d", raft.ErrSessionExpired, c.Number)
+	}
+	return refused(raft.NotAppended, "%w", ErrOutOfOrder)
+}
+
+func (s *session) has(number uint64) bool {
+	_, found := s.find(number)
+	return found
 }
 
 // again returns the stored outcome of a command, as the reply to a retry.
@@ -264,7 +299,11 @@ func (t *sessions) settle(s *session, answered uint64) {
 		s.answers[n] = answer{}
 		n++
 	}
-	s.answers = s.answers[n:]
+	if 2*n >= len(s.answers) {
+		s.answers = slices.Delete(s.answers, 0, n) // few remain, so reuse the array
+	} else {
+		s.answers = s.answers[n:]
+	}
 	t.answers -= n
 }
 

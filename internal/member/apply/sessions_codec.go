@@ -28,6 +28,9 @@ const keysVersion = 2
 // requestsVersion replaces keysVersion once a key has had the hash of a request. The layout is the same.
 const requestsVersion = 3
 
+// pipelinesVersion precedes a table of any other version, or an empty one, once the log has had a command of a pipeline.
+const pipelinesVersion = 4
+
 // encode returns the session table in the form that snapshots store, or nil if there are no sessions.
 func (t *sessions) encode() []byte { return t.pin().encode() }
 
@@ -39,12 +42,13 @@ type pinnedSessions struct {
 	version    byte
 	usesExpiry byte
 	// sessions is already encoded, because commands change the sessions in place.
-	sessions []byte
+	sessions    []byte
+	hadPipeline bool
 }
 
 // pin takes a time that does not depend on the number of keys.
 func (t *sessions) pin() pinnedSessions {
-	p := pinnedSessions{sessions: t.encodeSessions()}
+	p := pinnedSessions{sessions: t.encodeSessions(), hadPipeline: t.hadPipeline}
 	if table := &t.keys.table; t.keys.used {
 		p.keys, p.keyBytes, p.version = new(table.Save()), table.Bytes(), keysVersion
 		if t.keys.hadRequest {
@@ -58,13 +62,17 @@ func (t *sessions) pin() pinnedSessions {
 }
 
 func (p pinnedSessions) encode() []byte {
+	var head []byte
+	if p.hadPipeline {
+		head = []byte{pipelinesVersion}
+	}
 	switch {
 	case p.keys == nil && len(p.sessions) == 0:
-		return nil
+		return head
 	case p.keys == nil:
-		return append([]byte{sessionsVersion}, p.sessions...)
+		return append(append(head, sessionsVersion), p.sessions...)
 	}
-	buffer := bytes.NewBuffer([]byte{p.version, p.usesExpiry})
+	buffer := bytes.NewBuffer(append(head, p.version, p.usesExpiry))
 	buffer.Grow(p.keyBytes + len(p.sessions))
 	w := bufio.NewWriter(buffer)
 	p.keys.Write(w)
@@ -96,13 +104,14 @@ func (t *sessions) encodeSessions() []byte {
 // for an unknown format version.
 func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 	t := newSessions(limits)
+	b, t.hadPipeline = bytes.CutPrefix(b, []byte{pipelinesVersion})
 	if len(b) == 0 {
 		return t, nil
 	}
-	if b[0] < sessionsVersion || b[0] > requestsVersion {
-		return nil, format.Version("the table of sessions", uint32(b[0]), requestsVersion)
+	if b[0] < sessionsVersion || b[0] > pipelinesVersion {
+		return nil, format.Version("the table of sessions", uint32(b[0]), pipelinesVersion)
 	}
-	d := decoder{rest: b[1:]}
+	d := decoder{rest: b[1:], bad: b[0] == pipelinesVersion}
 	if b[0] >= keysVersion {
 		t.keys.decode(&d)
 		t.keys.hadRequest = b[0] == requestsVersion

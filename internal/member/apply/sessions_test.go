@@ -353,6 +353,8 @@ func FuzzDecodeSessions(f *testing.F) {
 	f.Add(l.a.sessions.encode())
 	l.apply(keyed("k", "d"))
 	f.Add(l.a.sessions.encode())
+	l.apply(inOrder(4, 3, "e"))
+	f.Add(l.a.sessions.encode())
 	f.Add([]byte{})
 	f.Add([]byte{2})
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -13,6 +13,7 @@ type sessionsUndo struct {
 	recording bool
 	// answers and bytes are the totals of the table before the trial.
 	answers, bytes int
+	hadPipeline    bool
 	// originals holds the content that each changed session had before the trial.
 	originals map[*session]session
 	moves     []sessionMove
@@ -29,7 +30,7 @@ type sessionMove struct {
 
 // begin makes the table record its changes until commit or rollBack is called.
 func (t *sessions) begin() {
-	t.undo = sessionsUndo{recording: true, answers: t.answers, bytes: t.bytes}
+	t.undo = sessionsUndo{recording: true, answers: t.answers, bytes: t.bytes, hadPipeline: t.hadPipeline}
 }
 
 // record must be called before a session is changed, moved or removed. e is nil for a session that is being added.
@@ -77,5 +78,6 @@ func (t *sessions) rollBack() {
 	for s, original := range u.originals {
 		*s = original
 	}
+	t.hadPipeline = u.hadPipeline
 	t.answers, t.bytes, t.undo = u.answers, u.bytes, sessionsUndo{}
 }

@@ -15,6 +15,10 @@ import (
 // To recognize retries, the checker builds its own session table from the committed log.
 const sessionsOnce = "I42 sessions apply once"
 
+// pipelinePrefix names the invariant that the state has a prefix of the commands of a pipeline, also after a restore. Their callers
+// are told of them in order, each once, and what they are told is true.
+const pipelinePrefix = "I42 a pipeline applies a prefix"
+
 // MaxSessions and MaxAnswers limit the client sessions and cached results that a simulated member keeps. They are low,
 // so that sessions often expire.
 const (
@@ -33,6 +37,8 @@ type knownSession struct {
 	id       raft.SessionID
 	answered uint64
 	done     []doneCommand
+	// last is the number of the command that took effect last.
+	last uint64
 }
 
 type doneCommand struct {
@@ -71,6 +77,9 @@ func (s *sessions) take(c *message.Session, i raft.Index) raft.Index {
 	k := (*s)[at]
 	*s = append(slices.Delete(*s, at, at+1), k)
 	last := &(*s)[len(*s)-1]
+	if c.InOrder && c.Number > last.last+1 {
+		return 0
+	}
 	last.answered = max(last.answered, c.Answered)
 	last.done = slices.DeleteFunc(last.done, func(d doneCommand) bool {
 		return d.number <= last.answered
@@ -84,6 +93,7 @@ func (s *sessions) take(c *message.Session, i raft.Index) raft.Index {
 		return 0
 	}
 	last.done = append(last.done, doneCommand{c.Number, i})
+	last.last = c.Number
 	for len(*s) > 1 && s.answers() > MaxAnswers {
 		*s = (*s)[1:]
 	}
@@ -117,12 +127,22 @@ type sessionCommands struct {
 	effect map[uint64]raft.Index
 	// refused holds the commands that were reported as not appended.
 	refused map[uint64]bool
+	// pipelines has the sessions whose clients want their commands applied in order.
+	pipelines map[raft.SessionID]*pipeline
 }
+
+// pipeline counts the commands that a client has submitted, and those whose outcomes it has been told.
+type pipeline struct{ submitted, reported uint64 }
 
 // commitSessionEntry records that a session entry was committed.
 func (h *History) commitSessionEntry(x *commitment, i raft.Index) {
 	v := &h.sessionCommands
-	x.inSession = v.now.find(x.session.ID) >= 0
+	var previous uint64
+	if at := v.now.find(x.session.ID); at >= 0 {
+		previous = v.now[at].last
+		// A pipeline is over once a restore has undone an acknowledged command.
+		x.inSession = !x.session.InOrder || previous >= x.session.Answered
+	}
 	x.effect = v.now.take(x.session, i)
 	if x.effect != i {
 		return
@@ -134,7 +154,32 @@ func (h *History) commitSessionEntry(x *commitment, i raft.Index) {
 		"command %d takes effect at %d and again at %d", serial, before, i)
 	h.Check(!v.refused[serial], sessionsOnce,
 		"command %d takes effect at %d, and was reported as not appended", serial, i)
+	h.Check(v.pipelines[x.session.ID] == nil || x.session.Number == previous+1, pipelinePrefix,
+		"command %d of session %s takes effect at %d, directly after command %d", x.session.Number, x.session.ID, i, previous)
 	v.effect[serial] = i
+}
+
+// PipelineSubmitted records a command of a pipeline, and returns its position, from 1.
+func (h *History) PipelineSubmitted(id raft.SessionID) uint64 {
+	v := &h.sessionCommands
+	if v.pipelines == nil {
+		v.pipelines = map[raft.SessionID]*pipeline{}
+	}
+	if v.pipelines[id] == nil {
+		v.pipelines[id] = &pipeline{}
+	}
+	v.pipelines[id].submitted++
+	return v.pipelines[id].submitted
+}
+
+// PipelineReported checks the outcome that the caller of a pipeline's command is told.
+func (h *History) PipelineReported(id raft.SessionID, position, serial uint64, o raft.Outcome) {
+	p := h.sessionCommands.pipelines[id]
+	p.reported++
+	h.Check(position == p.reported, pipelinePrefix, "callback %d of session %s is that of command %d", p.reported, id, position)
+	h.Check(o != raft.Committed || h.sessionCommands.effect[serial] != 0, pipelinePrefix,
+		"command %d of session %s is reported as applied, and has not taken effect", position, id)
+	h.SessionGivenUp(serial, o)
 }
 
 // SessionAnswered checks the answer to a command of a client session. Even for a retry, the answer must have the result

@@ -58,7 +58,19 @@ type Sessions struct {
 	Repeated int
 	Expired  int
 	// NoResult counts the retried commands that had already been applied, but whose cached result was lost.
-	NoResult int
+	NoResult  int
+	Pipelines Pipelines
+}
+
+// Pipelines counts what has become of the ordered commands of sessions.
+type Pipelines struct {
+	Applied, Unknown, NotAppended int
+	// OutOfOrder counts the attempts that the group has refused because a predecessor was missing.
+	OutOfOrder int
+	// Resumed counts the pipelines that went on after a failed attempt.
+	Resumed int
+	// Expired and Undone count the pipelines that ended because their session had expired, or a restore had undone commands.
+	Expired, Undone int
 }
 
 // Add adds the counts of another run.
