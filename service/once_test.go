@@ -26,6 +26,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -87,17 +88,22 @@ func (m storedTable) ApplyBatch(b *fsm.Batch) error {
 type tables struct {
 	t *testing.T
 	// machine is "plain", "durable" or "typed".
-	machine  string
-	dir      string
-	network  *transport.Network
-	nodes    [3]atomic.Pointer[node.Node]
-	tables   [3]*table
-	full     [3]atomic.Bool
-	attempts atomic.Int64
+	machine   string
+	dir       string
+	network   *transport.Network
+	nodes     [3]atomic.Pointer[node.Node]
+	tables    [3]*table
+	full      [3]atomic.Bool
+	attempts  atomic.Int64
+	snapshots snapshot.Policy
 }
 
 func newTables(t *testing.T, machine string, running int) *tables {
-	g := &tables{t: t, machine: machine, dir: t.TempDir(), network: transport.NewNetwork(1)}
+	return newTablesWith(t, machine, running, snapshot.Policy{Entries: 25, TrailingEntries: -1})
+}
+
+func newTablesWith(t *testing.T, machine string, running int, snapshots snapshot.Policy) *tables {
+	g := &tables{t: t, machine: machine, snapshots: snapshots, dir: t.TempDir(), network: transport.NewNetwork(1)}
 	t.Cleanup(func() {
 		for i := range g.nodes {
 			g.stop(i)
@@ -117,7 +123,7 @@ func (g *tables) start(i int) {
 	p := peerNumber(i)
 	o := node.Options{ID: p.ID, Dir: filepath.Join(g.dir, string(p.ID)), Peers: []raft.Peer{peerNumber(0), peerNumber(1), peerNumber(2)},
 		Transport: g.network.Transport(p.Addr), StateMachine: g.tables[i], Logger: quiet, ElectionTimeout: 3 * time.Second}
-	o.Snapshot.Entries, o.Snapshot.TrailingEntries = 25, -1
+	o.Snapshot = g.snapshots
 	switch g.machine {
 	case "durable":
 		o.StateMachine = storedTable{g.tables[i], &g.full[i]}
@@ -160,8 +166,10 @@ func (g *tables) strike(chance *rand.Rand) (lostResults bool) {
 // routeRows has the routes of a history, each with the suffixes of the rows that it adds. All but the first two pass no key.
 var routeRows = map[string][]string{
 	"scoped": {""}, "by-request": {""}, "keyless": {""}, "in-order": {"/1", "/2", "/3"}, "side-by-side": {"/1", "/2", "/3"},
-	"refused": {refusedRow},
+	"refused": {refusedRow}, "bulk": bulkRows, "pipeline": bulkRows,
 }
+
+var bulkRows = []string{"/1", "/2", "/3", "/4", "/5"}
 
 // add sends one command of the route that the request's path begins with.
 func (g *tables) add(n *node.Node, r *http.Request, row string) (int, error) {
@@ -186,6 +194,10 @@ func (g *tables) add(n *node.Node, r *http.Request, row string) (int, error) {
 func (g *tables) serve(n *node.Node, w http.ResponseWriter, r *http.Request) {
 	route := strings.Split(r.URL.Path, "/")[1]
 	suffixes := routeRows[route]
+	if route == "bulk" || route == "pipeline" {
+		g.serveBulk(n, w, r, route)
+		return
+	}
 	positions, errs := make([]int, len(suffixes)), make([]error, len(suffixes))
 	var commands sync.WaitGroup
 	for i, suffix := range suffixes {
@@ -204,6 +216,52 @@ func (g *tables) serve(n *node.Node, w http.ResponseWriter, r *http.Request) {
 	}
 	commands.Wait()
 	Reply(w, positions, cmp.Or(errs...))
+}
+
+// serveBulk submits all its rows, whatever becomes of each. In every other attempt, one row has too little time.
+func (g *tables) serveBulk(n *node.Node, w http.ResponseWriter, r *http.Request, route string) {
+	submit := n.SubmitWait
+	if route == "pipeline" {
+		session, err := n.NewSession(r.Context())
+		if err != nil {
+			Reply(w, 0, err)
+			return
+		}
+		defer session.Close(r.Context())
+		submit = session.Submit
+	}
+	positions, errs, unlucky := make([]int, len(bulkRows)), make([]error, len(bulkRows)), rand.N(2*len(bulkRows))
+	var pending sync.WaitGroup
+	for i, suffix := range bulkRows {
+		patience := time.Minute
+		if i == unlucky {
+			patience = 0
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		defer cancel()
+		pending.Add(1)
+		submit(ctx, g.encode(r.URL.Path+suffix), func(result node.Result, err error) {
+			positions[i], errs[i] = g.decode(result, err)
+			pending.Done()
+		})
+	}
+	pending.Wait()
+	Reply(w, positions, cmp.Or(errs...))
+}
+
+func (g *tables) encode(row string) []byte {
+	if g.machine == "typed" {
+		return addRow.Encode(row)
+	}
+	return []byte(row)
+}
+
+func (g *tables) decode(result node.Result, err error) (position int, _ error) {
+	if err == nil && g.machine == "typed" {
+		return addRow.Result(result.Value)
+	}
+	position, _ = result.Value.(int)
+	return position, err
 }
 
 func (g *tables) server(i int) http.Handler {
@@ -247,7 +305,7 @@ func playRetries(t *testing.T, seed uint64, machine string) {
 	way := &unreliable{chance: rand.New(rand.NewPCG(seed, 1)), servers: map[string]http.Handler{"n0": g.server(0), "n1": g.server(1), "n2": g.server(2)}}
 	members := client.New("http://n0", "http://n1", "http://n2")
 	members.Base = way
-	routes := []string{"scoped", "keyless", "in-order", "side-by-side", "by-request"}
+	routes := []string{"scoped", "keyless", "in-order", "side-by-side", "bulk", "pipeline", "by-request"}
 	if machine == "typed" {
 		routes[len(routes)-1] = "refused"
 	}
@@ -306,6 +364,10 @@ func (w retriedWrite) check(t *testing.T, rows []string, lostResults bool, about
 		positions = append(positions, slices.Index(rows, w.path+suffix))
 	}
 	isApplied := slices.Max(positions) >= 0
+	if w.route == "bulk" || w.route == "pipeline" {
+		applied := slices.DeleteFunc(slices.Clone(positions), func(p int) bool { return p < 0 })
+		require.True(t, slices.IsSorted(applied) && slices.Equal(applied, positions[:len(applied)]), "the rows %v are no prefix; %s", positions, about)
+	}
 	require.False(t, w.route == "refused" && isApplied, "a refused command was not rolled back; %s", about)
 	switch failure, _ := errors.AsType[*client.StatusError](w.err); {
 	case w.err == nil:

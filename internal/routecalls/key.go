@@ -20,7 +20,7 @@ import (
 //
 // Invariant: an attempt uses a position only after the group has confirmed each earlier one for a command of that attempt. So
 // the commands for one group take turns, and a retry that takes another course is refused before it reaches an unused key.
-// late.go has the rule for the commands that begin after their route has returned.
+// late.go has the rule for the commands that begin after their route has returned, and prefix.go that for the commands of SubmitWait.
 
 // Client has what the client of a request has sent along with its idempotency key. It is read-only.
 type Client struct {
@@ -64,15 +64,20 @@ type Target interface {
 // These errors explain failures that a command with a key of its own would not have.
 var (
 	errOtherCourse = errors.New("the command has the key of its request, and an earlier attempt had other credentials, arguments " +
-		"or commands. For a token that changes, or for commands whose order varies, pass each a scope with service.Key or service.Once. " +
+		"or commands, or went on after one of its commands had failed. For a token that changes, for commands whose order varies, " +
+		"or to go on after a failure, pass each a scope with service.Key or service.Once. " +
 		`Take the time from raft.Entry. For a random value, use the tag codec:",random", or service.ByRequest with service.Once`)
 	errAfterDoubt = errors.New("the command has the key of its request, and follows one that got no answer and may have used that key. " +
 		"To go on after such a failure, as to clean up, pass this command a scope with service.Key or service.Once")
 	errOutlasted = errors.New("the command has the key of its request. If the route outlasts that key, wrap it in service.Idempotent. " +
 		"If the route has returned, pass the command a key that names its work, with typed.Key or node.OnceByKey")
-	errNoTurn = errors.New("the command has waited for the request's other commands, which take turns because they share its " +
-		"idempotency key. To send them side by side, pass each a key of its own, or wrap the route in service.Idempotent")
+	errTurns = errors.New("the request's commands take turns, one round trip each, because they share its idempotency key. " +
+		"To send them at full speed, pass each a scope of its own with service.Once or service.Key, and call SubmitWait. " +
+		"Or wrap the route in service.Idempotent")
 )
+
+// manyTurns is the number of commands from which their turns are a likely cause of a request's timeout.
+const manyTurns = 100
 
 // sequence has a request's commands for one table. Request.mu guards it.
 type sequence struct {
@@ -87,6 +92,8 @@ type sequence struct {
 	isInDoubt bool
 	// mayBeForgotten is true if such a command had the client's expiry, after which the group can't tell whether it has run.
 	mayBeForgotten bool
+	// gap is the command of SubmitWait that the later ones must not overtake, or nil.
+	gap *gap
 }
 
 // HasKey reports whether the commands without a key must get that of the request.
@@ -101,6 +108,8 @@ type Turn struct {
 	expires time.Time
 	// mayOutlast is true if the command has begun after its route had returned, and the request is not marked as a retry.
 	mayOutlast bool
+	// command is set only for a command of SubmitWait.
+	command commandHash
 }
 
 // AwaitTurn waits until the request's earlier commands for the group have ended. Unless it fails, the caller must call
@@ -131,7 +140,7 @@ func (t *Turn) End(err error) error {
 	t.request.mu.Lock()
 	defer t.request.mu.Unlock()
 	// Without the group's answer, the next command gets the same key. So the route itself may repeat a command.
-	if err == nil || (raft.OutcomeOf(err) == raft.Committed && !callerr.IsInterrupted(err)) {
+	if usesPosition(err) {
 		t.sequence.position++
 		t.sequence.mismatched, t.sequence.isInDoubt, t.sequence.mayBeForgotten = 0, false, false
 	} else if raft.OutcomeOf(err) != raft.NotAppended {
@@ -146,8 +155,15 @@ func (t *Turn) End(err error) error {
 		return callerr.Explain(err, errOtherCourse)
 	case errors.Is(err, raft.ErrKeyExpired):
 		return callerr.Explain(err, errOutlasted)
+	case errors.Is(err, context.DeadlineExceeded) && t.sequence.position >= manyTurns && !errors.Is(err, errTurns):
+		return callerr.Explain(err, errTurns)
 	}
 	return err
+}
+
+// usesPosition reports whether a command that has ended with err has got the group's answer.
+func usesPosition(err error) bool {
+	return err == nil || (raft.OutcomeOf(err) == raft.Committed && !callerr.IsInterrupted(err))
 }
 
 // SendWithKey calls send during a [Turn]. It calls send again if the command has only come before its place in an earlier attempt,
@@ -221,7 +237,7 @@ func (r *Request) wait(ctx context.Context, s *sequence) error {
 	} else {
 		s.passTurn()
 	}
-	return &raft.Error{Op: "apply", Outcome: raft.NotAppended, Err: fmt.Errorf("%w; %w", ctx.Err(), errNoTurn)}
+	return &raft.Error{Op: "apply", Outcome: raft.NotAppended, Err: fmt.Errorf("%w; %w", ctx.Err(), errTurns)}
 }
 
 func (s *sequence) passTurn() {

@@ -72,13 +72,17 @@ var storedKeyMutants = []mutant{
 var requestKeyMutants = []mutant{
 	{"request keys: a command gets no key", "internal/routecalls/key.go", [][2]string{{`r.Client.Key != ""`, "false"}}},
 	{"request keys: all commands share a position", "internal/routecalls/key.go", [][2]string{{"t.sequence.position++", ""}}},
+	{"request keys: a row overtakes a failed one", "internal/routecalls/prefix.go", [][2]string{
+		{"case isBehindGap && s.gap.command != turn.command:", "case false:"}}},
+	{"request keys: a session goes on after a failed row", "internal/engine/calls/pipeline.go", [][2]string{
+		{"\tif s.pipeline.HasFailed() {", "\tif false {"}}},
 }
 
 // keyTurnMutants need a retry that meets only some of its commands, in another order. The tests of package routecalls try every order.
 var keyTurnMutants = []mutant{
 	{"request keys: commands don't take turns", "internal/routecalls/key.go", [][2]string{{"s.isBusy = true", "defer func() { s.position++ }()"},
 		{"t.sequence.position++", ""}}},
-	{"request keys: a failed command uses up its position", "internal/routecalls/key.go", [][2]string{{"if err == nil || (", "if true || ("}}},
+	{"request keys: a failed command uses up its position", "internal/routecalls/key.go", [][2]string{{"if usesPosition(err) {", "if true {"}}},
 }
 
 // keyExpiryMutants are defects in the expiry of a request's key.

@@ -25,10 +25,7 @@ import (
 // members must have one state.
 func TestLongUpgradeOfKeylessRoutes(t *testing.T) {
 	long(t)
-	build := func(name string, s source) version {
-		return version{name, s.buildTestdata(t, ".", "keyless"), s.build(t, "cmd/raftctl")}
-	}
-	old, current := build("old", lastRelease.source(t)), build("new", checkout(t))
+	old, current := keylessVersions(t)
 	t.Run("group", func(t *testing.T) {
 		g := startKeyless(t, old, current)
 		g.upgradeAndRollBack()
@@ -43,6 +40,13 @@ func TestLongUpgradeOfKeylessRoutes(t *testing.T) {
 		})
 		g.upgradeAndRollBack()
 	})
+}
+
+func keylessVersions(t *testing.T) (old, current version) {
+	build := func(name string, s source) version {
+		return version{name, s.buildTestdata(t, ".", "keyless"), s.build(t, "cmd/raftctl")}
+	}
+	return build("old", lastRelease.source(t)), build("new", checkout(t))
 }
 
 // keyless is three processes of testdata/keyless, and all that their clients have been told.
@@ -92,12 +96,17 @@ func (g *keyless) upgradeAndRollBack() {
 	endLoad()
 }
 
+// restart is replace under load.
 func (g *keyless) restart(m *member, v version) {
+	g.replace(m, v)
+	g.await("writes", &g.acknowledged)
+}
+
+func (g *keyless) replace(m *member, v version) {
 	g.t.Logf("%v restarts as %s", m, v.name)
 	m.shutDown()
 	m.start(v)
 	g.ledger(m)
-	g.await("writes", &g.acknowledged)
 }
 
 // await waits until the load has raised a counter by twenty.
@@ -118,10 +127,15 @@ func (g *keyless) operate(m *member, args ...string) {
 
 // attempt sends a write once, with its name as its key.
 func (g *keyless) attempt(m *member, name string, isRetry bool) error {
-	r, err := http.NewRequest("POST", "http://"+m.http+"/writes/"+name, strings.NewReader("body")) // net/http must not repeat it
+	return g.post(m, "/writes/"+name, name, isRetry)
+}
+
+// post sends a request once. The key may be empty.
+func (g *keyless) post(m *member, path, key string, isRetry bool) error {
+	r, err := http.NewRequest("POST", "http://"+m.http+path, strings.NewReader("body")) // net/http must not repeat it
 	require.NoError(g.t, err)
 	r.GetBody = nil
-	r.Header.Set("Idempotency-Key", name)
+	r.Header.Set("Idempotency-Key", key)
 	r.Header.Set("Idempotency-Expires", time.Now().Add(30*time.Minute).UTC().Format(http.TimeFormat))
 	if isRetry {
 		r.Header.Set("Idempotency-Retry", "true")

@@ -96,7 +96,10 @@ func main() {
 		})
 	} else {
 		config.Node.Peers = voters
-		err = service.Run(ctx, config, app, func(n *node.Node, mux *http.ServeMux) { routes(func() typed.Target { return n }, mux) })
+		err = service.Run(ctx, config, app, func(n *node.Node, mux *http.ServeMux) {
+			routes(func() typed.Target { return n }, mux)
+			bulkRoutes(n, count, mux)
+		})
 	}
 	if err != nil {
 		log.Fatal(err)
