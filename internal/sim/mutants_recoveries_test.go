@@ -101,4 +101,4 @@ var nodeTestMutants = []mutant{
 }
 
 // nodeTests are the tests that find nodeTestMutants.
-const nodeTests = "ErrorOfOneDisk|CallThatWaitsFails|DivergedLeaderDoesNoWork|OfAnotherGroup$|ConfigurationMustFit|PingsFollowALoweredTimeout|Waits?ForRoom|NowIsTheTime"
+const nodeTests = "ErrorOfOneDisk|CallThatWaitsFails|DivergedLeaderDoesNoWork|OfAnotherGroup$|ConfigurationMustFit|PingsFollowALoweredTimeout|ValuesWaitsForRoom|CallsThatWaitForRoom|NowIsTheTime"

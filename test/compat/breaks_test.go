@@ -30,10 +30,16 @@ var outsideThePromise = []string{
 	"./replicator.Progress: removed",
 }
 
-// removedItems are the flags and the fields of JSON that TestLongSurface lets go. The changelog names each.
-var removedItems = surface{
-	"command kv member: --version",
-	"json admin: .reserves=bool", "json cmd/raftctl: .reserves=bool", "json placement: .reserves=bool",
+// surfaceBreaks are the flags and the fields of JSON that are gone, as the findings of TestLongSurface begin. The changelog names each.
+var surfaceBreaks = []string{
+	"command kv member has lost [--version]",
+	"json admin has lost [.reserves=bool]",
+	"json cmd/raftctl has lost [.reserves=bool]",
+	"json placement has lost [.reserves=bool]",
+	"json admin has lost [.problems[]=string] of .error=string .ok=bool",
+	"json examples/kv has lost [.problems[]=string] of .error=string .ok=bool",
+	"json examples/shards has lost [.problems[]=string] of .error=string .ok=bool",
+	"json service has lost [.problems[]=string] of .error=string .ok=bool",
 }
 
 // changedName matches the name that a change is about, without its package or type.

@@ -69,7 +69,7 @@ func (s *surface) addPackage(dir string, info *types.Info) {
 		if !ok || len(call.Args) == 0 {
 			continue
 		}
-		if types.ExprString(call.Fun) == "os.Getenv" && text(call.Args[0]) != "" {
+		if strings.HasSuffix(types.ExprString(call.Fun), "Getenv") && text(call.Args[0]) != "" {
 			s.add("environment " + dir + " " + text(call.Args[0]))
 		}
 		if object, ok := call.Args[0].(*ast.CompositeLit); ok && isMap(info.TypeOf(object)) {

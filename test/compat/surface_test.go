@@ -44,17 +44,6 @@ func (s surface) lost(old surface) (found []string) {
 	return found
 }
 
-// without returns s without the items that removed has for the same subjects.
-func (s surface) without(removed surface) (rest surface) {
-	for _, line := range s {
-		subject, items, _ := strings.Cut(line, ":")
-		rest.add(subject, slices.DeleteFunc(strings.Fields(items), func(item string) bool {
-			return slices.Contains(removed, subject+": "+item)
-		})...)
-	}
-	return rest
-}
-
 func TestSurfaceCheckAllowsAdditionsAndFindsRemovals(t *testing.T) {
 	old := surface{"command a: --x --y", "json p: id term", "route p GET /:"}
 	require.Empty(t,
@@ -64,8 +53,6 @@ func TestSurfaceCheckAllowsAdditionsAndFindsRemovals(t *testing.T) {
 		"json p has lost [term] of id term",
 		"route p GET / is gone",
 	}, surface{"command a: --x", "command a b: --y", "json p: id", "json p: term"}.lost(old))
-	require.Equal(t, surface{"command a: --x", "command b: --y"},
-		surface{"command a: --x --y", "command b: --y"}.without(surface{"command a: --y"}))
 }
 
 // TestLongSurface holds this checkout to the golden list of the last release.
@@ -80,8 +67,10 @@ func TestLongSurface(t *testing.T) {
 	current := surfaceOf(t, checkout(t))
 	golden, err := os.ReadFile(lastRelease.file("surface.txt"))
 	require.NoError(t, err)
-	for _, finding := range current.lost(surface(lines(string(golden))).without(removedItems)) {
-		t.Error(finding)
+	for _, finding := range current.lost(lines(string(golden))) {
+		if !slices.ContainsFunc(surfaceBreaks, func(known string) bool { return strings.HasPrefix(finding, known) }) {
+			t.Error(finding)
+		}
 	}
 }
 
