@@ -35,15 +35,18 @@ func listen() (transport.Transport, error) {
 func listenInStep(step int, oldAddr, newAddr string, oldAddrs []string) (transport.Transport, error) {
 	cert, key, ca := tlsFiles()
 	// readme:begin
+	// A member answers at one address only. Its other transport just dials.
+	if step == 1 {
+		newAddr = "127.0.0.1:0"
+	} else {
+		oldAddr = "127.0.0.1:0"
+	}
 	next, err := grpctransport.Listen(newAddr, grpctransport.WithTLSFiles(cert, key, ca))
 	if err != nil {
 		return nil, err
 	}
 	if step == 3 {
 		return next, nil
-	}
-	if step == 2 {
-		oldAddr = "127.0.0.1:0" // The old transport only dials now.
 	}
 	old, err := tcptransport.Listen(oldAddr, tcptransport.WithPlaintext())
 	if err != nil {
