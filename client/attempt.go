@@ -61,9 +61,9 @@ func (c *call) attempt(member *member) outcome {
 		}
 		// A custom transport may not report its dials, so the request may have been sent although no dial was seen.
 		opaque := c.t.Base != nil && !dialed
-		unsent := response == nil && !connected && (!opaque || isDialError(err))
 		return outcome{
-			err: fmt.Errorf("%s: %w", r.URL.Host, err), retryable: true, silent: silent, unsent: unsent, unapplied: unsent,
+			err: fmt.Errorf("%s: %w", r.URL.Host, err), retryable: true, silent: silent,
+			unapplied: response == nil && !connected && (!opaque || isDialError(err)),
 			permanent: isTLSMistake(err) || (response == nil && !dialed && !isTransient(err)),
 		}
 	}

@@ -15,42 +15,39 @@ import (
 type groupClock struct {
 	mu sync.Mutex
 	// offsets maps each member to how far its clock is ahead of the local clock. The offset comes from the Date header
-	// of the member's last response to a write, or to the probe before a first write.
+	// of the member's last response to a write.
 	offsets map[*member]time.Duration
-	// lacksDate is true once a response had no Date header.
-	lacksDate bool
 	// refused is the group's clock reading from the last response that rejected an idempotency key as expired.
 	// refusedAt is the local time when that response arrived.
 	refused, refusedAt time.Time
 }
 
 // observe updates the estimate of the group's clock from the headers of a member's response to a write. Responses to
-// the caller's reads are not used, because they might come from a cache.
+// reads are not used, because they might come from a cache.
 func (c *groupClock) observe(from *member, response *http.Response) {
 	date, err := http.ParseTime(response.Header.Get("Date"))
+	if err != nil {
+		return
+	}
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil {
-		c.lacksDate = true
-		return
-	}
 	if c.offsets == nil {
 		c.offsets = map[*member]time.Duration{}
 	}
 	c.offsets[from] = date.Sub(now)
-	if response.StatusCode == http.StatusUnprocessableEntity {
-		if refused, err := http.ParseTime(response.Header.Get(expiresHeader)); err == nil {
-			c.refused, c.refusedAt = refused, now
-		}
+	if refused, ok := timeOfRefusal(response); ok {
+		c.refused, c.refusedAt = refused, now
 	}
 }
 
-// needsProbe reports whether the group's time is unknown, and a response can be expected to have it.
-func (c *groupClock) needsProbe() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.offsets) == 0 && !c.lacksDate
+// timeOfRefusal returns the group's time from a response that rejects an idempotency key as expired.
+func timeOfRefusal(response *http.Response) (at time.Time, ok bool) {
+	if response.StatusCode != http.StatusUnprocessableEntity {
+		return time.Time{}, false
+	}
+	at, err := http.ParseTime(response.Header.Get(expiresHeader))
+	return at, err == nil
 }
 
 // keepOnly forgets the clocks of former members.
@@ -60,14 +57,14 @@ func (c *groupClock) keepOnly(members []*member) {
 	maps.DeleteFunc(c.offsets, func(m *member, _ time.Duration) bool { return !slices.Contains(members, m) })
 }
 
-// now estimates the current time on the group's clock. known is false until a member has responded, because the local
-// clock alone may be far off.
+// now estimates the current time on the group's clock. Until a member has responded, known is false, and the
+// estimate is the local time, which may be far off.
 func (c *groupClock) now() (estimate time.Time, known bool) {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.offsets) == 0 {
-		return time.Time{}, false
+		return now.Round(0), false
 	}
 	// The group's clock follows a majority of its members' clocks, so use the median offset. The initial zero stands
 	// for the local clock.

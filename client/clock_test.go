@@ -6,58 +6,59 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/client"
 )
 
 func (r received) expiry() string { return r.header.Get("Idempotency-Expires") }
 
-func TestTheFirstKeyHasAnExpiryAlthoughMembersAreDown(t *testing.T) {
-	for _, refusals := range []int{0, 2, 6} {
-		onNetwork(t, func(t *testing.T, n *network) {
-			n.refuse(refusals)
-			n.play(unknown, unknown)
-			n.succeed("POST", "/")
-			seen := n.take()
-			require.Len(t, seen, 3)
-			require.NotEmpty(t, seen[0].expiry())
-			require.Equal(t, seen[0].expiry(), seen[2].expiry())
-		})
+// expiredAt refuses a key as a group does whose time is that far ahead of the local clock.
+func expiredAt(ahead time.Duration) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		now := time.Now().Add(ahead).UTC().Format(http.TimeFormat)
+		answer(422, `{"error":"expired","changed":"maybe"}`, "Idempotency-Expires", now)(w, r)
 	}
 }
 
-func TestAKeyThatWasSentWithoutAnExpiryNeverGetsOne(t *testing.T) {
+func TestTheFirstKeyHasOneExpiryInAllAttempts(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
-		n.set(func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case r.Method == "GET":
-				hang(w, r)
-			case r.Header.Get("Idempotency-Retry") == "":
-				unknown(w, r)
-			}
-		}, "n1", "n2", "n3")
-		begun := time.Now()
+		n.play(unknown, unknown)
 		n.succeed("POST", "/")
 		seen := n.take()
-		require.Len(t, seen, 2)
-		require.Equal(t, 2*time.Second, seen[0].at.Sub(begun))
-		require.Empty(t, seen[0].expiry())
-		require.Empty(t, seen[1].expiry())
+		require.Len(t, seen, 3)
+		require.NotEmpty(t, seen[0].expiry())
+		require.Equal(t, seen[0].expiry(), seen[2].expiry())
 	})
 }
 
-func TestOnlyTheFirstKeyAsksForTheTime(t *testing.T) {
-	withoutDate := func(w http.ResponseWriter, _ *http.Request) { w.Header()["Date"] = nil }
-	for _, handler := range []http.HandlerFunc{nil, withoutDate} {
+func TestAKeyThatWasBornExpiredIsReplaced(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.play(expiredAt(2 * time.Hour))
+		n.succeed("POST", "/")
+		seen := n.take()
+		require.Len(t, seen, 2)
+		require.NotEqual(t, seen[0].key(), seen[1].key())
+		require.Empty(t, seen[1].header.Get("Idempotency-Retry"))
+		expires, err := http.ParseTime(seen[1].expiry())
+		require.NoError(t, err)
+		require.WithinRange(t, expires, time.Now().Add(2*time.Hour), time.Now().Add(2*time.Hour+2*time.Minute))
+	})
+}
+
+func TestAKeyThatMayHaveRunIsNotReplaced(t *testing.T) {
+	// The key expires while the route runs, which may have applied commands by then.
+	outlasts := func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(8 * time.Second)
+		expiredAt(30*time.Minute-4*time.Second)(w, r)
+	}
+	for name, script := range map[string][]http.HandlerFunc{
+		"after a lost answer":   {unknown, expiredAt(2 * time.Hour)},
+		"outlasted":             {outlasts},
+		"replaced once already": {expiredAt(2 * time.Hour), expiredAt(4 * time.Hour)},
+	} {
 		onNetwork(t, func(t *testing.T, n *network) {
-			sole := client.New("http://n1")
-			sole.Base, n.client.Transport = n.transport.Base, sole
-			n.set(handler, "n1")
-			n.succeed("GET", "/")
-			require.Zero(t, n.probes)
-			n.succeed("POST", "/")
-			n.succeed("POST", "/")
-			require.Equal(t, 1, n.probes)
+			n.play(script...)
+			status, _ := n.do(t.Context(), "POST", "/", nil)
+			require.Equal(t, 422, status, name)
+			require.Len(t, n.take(), len(script), name)
 		})
 	}
 }

@@ -15,8 +15,7 @@ import (
 // The first member dies with a write, and the client repeats it with the same key.
 func Example() {
 	keys := make(chan string, 2)
-	member := http.NewServeMux()
-	member.HandleFunc("POST /jobs", func(w http.ResponseWriter, r *http.Request) {
+	member := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		keys <- r.Header.Get("Idempotency-Key")
 		if len(keys) == 1 {
 			panic(http.ErrAbortHandler)

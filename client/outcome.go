@@ -19,8 +19,6 @@ type outcome struct {
 	retryable bool
 	// unapplied says that this attempt has certainly changed nothing.
 	unapplied bool
-	// unsent says that no server has got this attempt.
-	unsent bool
 	// afterDoubt says that an earlier attempt may have been applied.
 	afterDoubt bool
 	// permanent says that another attempt on the same member would fail in the same way.

@@ -48,9 +48,6 @@ func (p *paced) RoundTrip(r *http.Request) (*http.Response, error) {
 	if p.down[r.URL.Host] {
 		return &http.Response{StatusCode: 502}, nil
 	}
-	if r.Header.Get("Cache-Control") == "no-cache" { // the first write asks for the service's time
-		return &http.Response{StatusCode: 200}, nil
-	}
 	status := 200
 	work, _ := time.ParseDuration(r.URL.RawQuery)
 	p.mu.Lock()

@@ -214,8 +214,6 @@ func TestRetryAfterIsHonored(t *testing.T) {
 
 func TestAMemberThatHangsIsLeftAndAvoided(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
-		n.succeed("POST", "/") // the client learns the service's time
-		n.take()
 		n.set(hang, "n2")
 		begun := time.Now()
 		for range 30 {
@@ -336,7 +334,7 @@ func TestTheExpiryOfAKeyFollowsTheServicesClock(t *testing.T) {
 		// This machine's clock is an hour behind, and that of one member is a day ahead.
 		n.set(withClock(time.Hour), "n1", "n2")
 		n.set(withClock(24*time.Hour), "n3")
-		require.NotEmpty(t, expiry())
+		require.Equal(t, date(30*time.Minute), expiry(), "it does not know the service's time yet")
 		require.NotEmpty(t, expiry())
 		require.NotEmpty(t, expiry())
 		require.Equal(t, date(time.Hour+life), expiry())

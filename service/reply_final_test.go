@@ -74,8 +74,8 @@ func TestARefusedPanicIsNotCalledSafeToRetry(t *testing.T) {
 
 func TestTheClientDoesNotRetryTheProgramsOwn503(t *testing.T) {
 	var requests atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == "POST" && requests.Add(1) == 1 {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
 			Reply(w, 0, fmt.Errorf("order: %w", Error(http.StatusServiceUnavailable, "sold out")))
 		}
 	}))

@@ -31,9 +31,6 @@ type flaky struct {
 }
 
 func (f *flaky) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Path == "/raft/readyz" { // the client asks for the service's time
-		return httptest.NewRecorder().Result(), nil
-	}
 	f.attempts++
 	if f.attempts == 1 {
 		w := httptest.NewRecorder()

@@ -115,9 +115,11 @@ var lateCallMutants = []mutant{
 
 // firstKeyMutants concern a Transport that does not know the service's time. The tests of package client must find them.
 var firstKeyMutants = []mutant{
-	{"key expiry: the first key has none", "client/call.go", [][2]string{{"if c.t.clock.needsProbe() {", "if false {"}}},
-	{"key expiry: a retry adds one", "client/call.go", [][2]string{{"c.needsExpiry && o.unsent", "c.needsExpiry && true"}}},
-	{"key expiry: a dead member leaves the first key without one", "client/call.go", [][2]string{{"c.needsExpiry && o.unsent", "false"}}},
+	{"key expiry: the first key has none", "client/call.go", [][2]string{
+		{"if !c.body.isAtMost(maxExpiringBody) {", "if _, known := c.t.clock.now(); !known {"}}},
+	{"key expiry: a key is replaced after a lost answer", "client/call.go", [][2]string{{"|| c.maybeApplied || response", "|| response"}}},
+	{"key expiry: a key is replaced although its route has outlasted it", "client/call.go", [][2]string{
+		{"refusedAt.Add(-time.Since(began))", "refusedAt"}}},
 }
 
 // retryMutants are defects that the seeded retries of package service must find, with a plain and with a durable state machine.
