@@ -186,6 +186,7 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 	})
 }
 
+// The copy of the directory is not trusted, so only the lost answer ties the target to its group.
 func TestRetryAfterALostAnswerDoesNotReachOrDenyARecreatedGroup(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
@@ -200,6 +201,9 @@ func TestRetryAfterALostAnswerDoesNotReachOrDenyARecreatedGroup(t *testing.T) {
 		back := func(l transport.Link) { r.net.SetLink(rigAddr(leader), rigAddr(c.hostOpts.ID), l) }
 		back(transport.Link{Drop: 1})
 		target := c.Group("acme")
+		c.dir.mu.Lock()
+		c.dir.lastSync = time.Time{}
+		c.dir.mu.Unlock()
 		_, err = tallyAdd.Do(r.within(time.Second/2), target, 1)
 		require.Equal(t, raft.Unknown, raft.OutcomeOf(err))
 		back(transport.Link{})

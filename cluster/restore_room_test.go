@@ -44,7 +44,7 @@ func TestRunbookForReplicasWithoutRoomForABackup(t *testing.T) {
 		})
 		g := w.replica("g0").Status().Group
 		restore := func(limit time.Duration) error {
-			return w.member("n1", g).Restore(w.within(limit), bytes.NewReader(w.backupOfSeven(g)))
+			return w.member("n1", g).Restore(w.within(limit), node.Act(bytes.NewReader(w.backupOfSeven(g))))
 		}
 		w.write()
 		disk.isFull.Store(true)
