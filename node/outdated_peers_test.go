@@ -43,7 +43,11 @@ func TestGroupRestartsWithOutdatedPeers(t *testing.T) {
 		restart(outdated, true)
 		require.Len(t, c.converge(), 1)
 
+		// The members have served with this list, so it is no move.
 		restart(outdated, false)
+		require.Len(t, c.converge(), 1)
+
+		restart([]raft.Peer{{ID: "n1", Addr: "other1:1"}, {ID: "n2", Addr: "other2:1"}, {ID: "n3", Addr: "other3:1"}}, false)
 		time.Sleep(20 * electionTimeout)
 		problems := fmt.Sprint(c.nodes["n1"].Health().Problems)
 		_, err := c.nodes["n1"].Apply(within(t, time.Second), []byte("x"))
