@@ -5,10 +5,11 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -37,12 +38,44 @@ var (
 	})
 )
 
+// pipes is a listener in memory. With the connections of httptest.NewTestServer, a client that abandons a body can wait for a
+// mutex, which stops virtual time for good.
+type pipes struct {
+	conns chan net.Conn
+	ctx   context.Context
+	close context.CancelFunc
+}
+
+func (p pipes) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.conns:
+		return c, nil
+	case <-p.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+func (p pipes) Close() error { p.close(); return nil }
+func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
+
 // serveInMemory leads all connections of raftctl to a handler.
 func serveInMemory(t *testing.T, h http.Handler) {
-	server, before := httptest.NewTestServer(t, h), remote.Dial
-	remote.Dial = server.Client().Transport.(*http.Transport).DialContext
+	p, server, before := pipes{conns: make(chan net.Conn)}, &http.Server{Handler: h}, remote.Dial
+	p.ctx, p.close = context.WithCancel(context.Background())
+	remote.Dial = func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		select {
+		case p.conns <- far:
+			return near, nil
+		case <-p.ctx.Done():
+			return nil, net.ErrClosed
+		}
+	}
+	var served sync.WaitGroup
+	served.Go(func() { _ = server.Serve(p) })
 	t.Cleanup(func() {
-		server.CloseClientConnections()
+		require.NoError(t, server.Close())
+		served.Wait()
 		remote.Dial = before
 	})
 }
