@@ -20,6 +20,8 @@ import (
 
 // group takes a second for each command, and remembers the command of each key.
 type group struct {
+	// mu lets a planted defect, whose commands take no turns, fail a test instead of crashing it.
+	mu    sync.Mutex
 	byKey map[string]string
 	ran   []string
 	fence error
@@ -35,6 +37,8 @@ func newRequest() *Request {
 func (g *group) send(ctx context.Context, r *Request, command string) error {
 	return r.SendWithKey(ctx, g, func(key Key) error {
 		time.Sleep(time.Second)
+		g.mu.Lock()
+		defer g.mu.Unlock()
 		switch first, known := g.byKey[key.Text]; {
 		case !known:
 			g.byKey[key.Text], g.ran = command, append(g.ran, command)
