@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -103,6 +104,7 @@ func TestSameVerifyLeaderInALaterTerm(t *testing.T) {
 			g.must(g.leader().LeadershipTransferToServer(next.ID, next.Address))
 		}
 		g.must(g.leader().VerifyLeader())
+		synctest.Wait() // hashicorp/raft would count the slower follower's answer for the next call
 		g.isolate(a)
 		g.fails(ErrLeadershipLost, a.VerifyLeader())
 	})
