@@ -86,8 +86,9 @@ func TestDecodeKeepsTheOtherRulesOfUnmarshal(t *testing.T) {
 		Bytes [2]byte
 		Data  []byte
 		ID    int `json:",string"`
-		Odd   int `json:"odd,omitEmpty"`
-		Tags  map[string]int
+		//lint:ignore SA5008 json.Unmarshal accepts this misspelled option, so Decode must too.
+		Odd  int `json:"odd,omitEmpty"`
+		Tags map[string]int
 	}
 	for _, body := range []string{
 		`{"OWNER": "\ud83d\ude00"}`, `{"wait": 5}`, `{"pair": [1]}`, `{"bytes": [1, 2]}`, `{"data": "YW\nI="}`, `{"id": "7"}`, `{"odd": 1}`,

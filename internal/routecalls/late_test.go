@@ -121,7 +121,8 @@ func TestAnAttemptNeverRunsALateCommandTwice(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			dice := rand.New(rand.NewPCG(seed, 0))
 			pause := func() time.Duration { return time.Duration(dice.IntN(50)) * time.Second }
-			g := newExpiringGroup(3 * (pause() - pause()))
+			ahead, behind := pause(), pause()
+			g := newExpiringGroup(3 * (ahead - behind))
 			r, command := g.request(), 'a'
 			for range 8 {
 				time.Sleep(pause())

@@ -21,7 +21,7 @@ const (
 	maxDigestRunsWait = 10 * time.Millisecond
 )
 
-var errUnstableDigest = errors.New("Digest gives different bytes for one state: write maps in the order of their keys, " +
+var errUnstableDigest = errors.New("the method Digest gives different bytes for one state: write maps in the order of their keys, " +
 	"and don't use encoding/gob; see fsm.Digester")
 
 // digestRun is one call of Digest, and the hashing of its Saver. The other fields are valid once done is closed.
