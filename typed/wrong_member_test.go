@@ -164,7 +164,10 @@ func TestDivergedLeaderGivesNoVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, apps := startCashBoxes(t)
 		divergeLeader(g, func() { must(apps[0].damage.Do(t.Context(), g.nodes[0], none{})) })
-		time.AfterFunc(time.Minute, func() { must(g.nodes[0].ChangePeers(t.Context(), node.SetPriority("n3", 0))) })
+		_, err := apps[1].pay.Do(t.Context(), g.nodes[1], 5)
+		require.ErrorIs(t, err, raft.ErrDiverged, "no other voter may lead")
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+		must(g.nodes[0].ChangePeers(t.Context(), node.SetPriority("n3", 0)))
 
 		sum, err := apps[1].pay.Do(t.Context(), g.nodes[1], 5)
 
