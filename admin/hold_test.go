@@ -70,7 +70,7 @@ func TestACopyActsOnlyIfAsked(t *testing.T) {
 
 				refused := other.post("/restore"+query, backup)
 				require.Equal(t, 400, refused.Code)
-				require.Regexp(t, `(?s)"changed": ?"no".*hold=true.*hold=false.*upgrade`, refused.Body.String())
+				require.Regexp(t, `(?s)release 16.*upgrade.*"changed": ?"no".*hold=true.*hold=false`, refused.Body.String())
 				require.Equal(t, 400, other.post("/restore"+query+"hold=no", backup).Code)
 				require.Equal(t, 200, other.post("/restore"+query+"hold=true", backup).Code)
 				require.Zero(t, other.payments.Load())
