@@ -173,6 +173,11 @@ func TestPipelinesUnderFaults(t *testing.T) {
 			}
 			senders.Wait()
 			c.setLinks(transport.Link{})
+			// If a link has lost a request for a chunk of a snapshot, that member waits longer than converge does.
+			for _, n := range c.nodes {
+				_, err := n.Read(within(t, 2*transport.MaxCallTime))
+				require.NoError(t, err)
+			}
 			for _, rounds := range all {
 				for round, p := range rounds {
 					if applied := p.check(c); round == 0 || round == 3 {
