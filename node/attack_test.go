@@ -1,18 +1,11 @@
 package node_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/big"
 	mathrand "math/rand/v2"
-	"net"
-	"net/url"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,51 +19,28 @@ import (
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
+	"github.com/jraft-go/jraft/transport/pki"
 )
 
 // authority signs certificates of the cluster "test".
 type authority struct {
-	t    *testing.T
-	cert tls.Certificate
+	*pki.Authority
+	t *testing.T
 }
 
 func newAuthority(t *testing.T) *authority {
-	a := &authority{t: t}
-	a.cert = a.sign(&x509.Certificate{
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	})
-	return a
-}
-
-func (a *authority) sign(c *x509.Certificate) tls.Certificate {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(a.t, err)
-	c.SerialNumber = big.NewInt(time.Now().UnixNano())
-	c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	issuer, signer := c, any(key)
-	if a.cert.Leaf != nil {
-		issuer, signer = a.cert.Leaf, a.cert.PrivateKey
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, issuer, &key.PublicKey, signer)
-	require.NoError(a.t, err)
-	leaf, err := x509.ParseCertificate(der)
-	require.NoError(a.t, err)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+	a, err := pki.CreateAuthority(filepath.Join(t.TempDir(), "authority.pem"))
+	require.NoError(t, err)
+	return &authority{a, t}
 }
 
 // listen opens a transport with a certificate that names the peer.
 func (a *authority) listen(id raft.PeerID) (*grpctransport.Transport, error) {
-	own := a.sign(&x509.Certificate{
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		URIs:        []*url.URL{{Scheme: "raft", Host: "test", Path: "/" + string(id)}},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	})
-	roots := x509.NewCertPool()
-	roots.AddCert(a.cert.Leaf)
-	certs := []tls.Certificate{own}
-	return grpctransport.Listen("127.0.0.1:0", grpctransport.WithCluster("test"),
-		grpctransport.WithTLS(&tls.Config{Certificates: certs, ClientCAs: roots},
-			&tls.Config{Certificates: certs, RootCAs: roots}))
+	dir := a.t.TempDir()
+	_, err := a.Issue(dir, pki.Names{Cluster: "test", IDs: []raft.PeerID{id}, Hosts: []string{"127.0.0.1"}}, 0)
+	require.NoError(a.t, err)
+	return grpctransport.Listen("127.0.0.1:0", grpctransport.WithCluster("test"), grpctransport.WithTLSFiles(
+		filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"), filepath.Join(dir, "ca.crt")))
 }
 
 // attacker is a process that has a certificate of the cluster, but is not a member of the group.

@@ -50,7 +50,7 @@ func TestCertificates(t *testing.T) {
 	require.Contains(t, ctl(t, cli.ExitFailed, "cert", "member", other, "--authority", own,
 		"--cluster", "bank", "--id", "n1", "--host", "n1"), "raftctl cert authority has made")
 	require.Contains(t, ctl(t, cli.ExitFailed, "cert", "member", other, "--authority", authority,
-		"--cluster", "bank", "--id", "no id", "--host", "n1"), "correct --id")
+		"--cluster", "bank", "--id", "no id", "--host", "n1"), "Correct the member's id")
 	require.Contains(t, ctl(t, cli.ExitUsage, "cert", "member", own), "required flag")
 }
 
@@ -79,7 +79,9 @@ func TestRenewCertificates(t *testing.T) {
 	require.Contains(t, ctl(t, 0, append(renew, "--days", "7")...), "for n1, n2 of cluster bank")
 	renewed := certificate(t, filepath.Join(own, "tls.crt"))
 	require.WithinDuration(t, time.Now().AddDate(0, 0, 7), renewed.NotAfter, time.Minute)
-	require.Equal(t, namesOf(first), namesOf(renewed))
+	require.ElementsMatch(t, first.URIs, renewed.URIs)
+	require.Equal(t, first.DNSNames, renewed.DNSNames)
+	require.Equal(t, first.IPAddresses, renewed.IPAddresses)
 
 	// Members trust two authorities while these are changed. A renewal keeps that.
 	second, other := filepath.Join(dir, "second.pem"), filepath.Join(dir, "other")

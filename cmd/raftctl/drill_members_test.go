@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport/pki"
 )
 
 // drills are the faults, by the sections of the guide that end them.
@@ -202,19 +203,20 @@ func fullDisks(d *drill) {
 func expiredCertificates(d *drill) {
 	g := newProcesses(d)
 	g.secure = true
-	authority := filepath.Join(g.dir, "authority.pem")
-	ctl(d.T, 0, "cert", "authority", authority)
-	makeUntil := func(end time.Time) {
-		for _, id := range []string{"n1", "n2", "n3"} {
-			require.NoError(d, certify(filepath.Join(g.dir, "tls", id), authority,
-				names{cluster: "kv", ids: []string{id}, hosts: []string{"127.0.0.1"}}, end))
+	authority, err := pki.CreateAuthority(filepath.Join(g.dir, "authority.pem"))
+	require.NoError(d, err)
+	issueFor := func(lifetime time.Duration) {
+		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+			_, err := authority.Issue(filepath.Join(g.dir, "tls", string(id)),
+				pki.Names{Cluster: "kv", IDs: []raft.PeerID{id}, Hosts: []string{"127.0.0.1"}}, lifetime)
+			require.NoError(d, err)
 		}
 	}
-	makeUntil(time.Now().Add(time.Hour))
+	issueFor(time.Hour)
 	g.start("n1", "n2", "n3")
 	g.put("n1", "color", "red")
 	g.kill("n1", "n2", "n3")
-	makeUntil(time.Now().Add(-time.Minute))
+	issueFor(-time.Minute)
 	g.start("n1", "n2", "n3")
 
 	d.steps = map[string]func(){

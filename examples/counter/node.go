@@ -64,11 +64,11 @@ func runNode(ctx context.Context, args []string) error {
 		o.Dir = filepath.Join(cache, "jraft-counter", url.QueryEscape(o.ID))
 	}
 	if *secure {
-		c, err := makeCertificates(filepath.Join(filepath.Dir(o.Dir), "tls"), o.ID, o.Addr)
+		own, err := makeCertificate(filepath.Join(filepath.Dir(o.Dir), "tls"), o.ID, o.Addr)
 		if err != nil {
 			return err
 		}
-		o.TLS = grpctransport.WithTLSFiles(c.own, c.own, c.authority)
+		o.TLS = grpctransport.WithTLSFiles(filepath.Join(own, "tls.crt"), filepath.Join(own, "tls.key"), filepath.Join(own, "ca.crt"))
 	} else if *plain {
 		o.TLS = grpctransport.WithPlaintext()
 	}

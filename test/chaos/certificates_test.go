@@ -3,53 +3,46 @@
 package chaos
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
-	"net/url"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/net/certs/certstest"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport/pki"
 )
 
-// writeCertificates writes ca.crt, and a .crt and a .key file for each peer.
+// writeCertificates writes tls.crt, tls.key and ca.crt for each peer, into a directory below dir that has the peer's name.
 func writeCertificates(t *testing.T, dir string, peers []raft.Peer, setup Setup) {
-	write := func(name, kind string, der []byte) {
-		text := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
-	}
-	ca := &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	var caKey ed25519.PrivateKey
-	issue := func(name string, c *x509.Certificate) {
-		public, key, err := ed25519.GenerateKey(nil)
-		require.NoError(t, err)
-		if c == ca {
-			caKey = key
-		}
-		c.Subject.CommonName = name
-		c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
-		der, err := x509.CreateCertificate(rand.Reader, c, ca, public, caKey)
-		require.NoError(t, err)
-		write(name+".crt", "CERTIFICATE", der)
-		der, err = x509.MarshalPKCS8PrivateKey(key)
-		require.NoError(t, err)
-		write(name+".key", "PRIVATE KEY", der)
-	}
-	issue("ca", ca)
-	scheme := "raft"
+	require.NoError(t, os.MkdirAll(dir, 0o700))
 	if setup.TLS == tlsSPIFFE {
-		scheme = "spiffe"
+		writeSPIFFE(t, dir, peers)
+		return
 	}
+	authority, err := pki.CreateAuthority(filepath.Join(dir, "authority.pem"))
+	require.NoError(t, err)
 	for _, p := range peers {
-		id := string(p.ID)
-		issue(id, &x509.Certificate{DNSNames: []string{id + ".test"},
-			URIs:        []*url.URL{{Scheme: scheme, Host: cluster, Path: "/" + id}},
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}})
+		_, err := authority.Issue(filepath.Join(dir, string(p.ID)),
+			pki.Names{Cluster: cluster, IDs: []raft.PeerID{p.ID}, Hosts: []string{p.Addr}}, 0)
+		require.NoError(t, err)
+	}
+}
+
+// writeSPIFFE plays an authority of the user's own, whose certificates lack the names that package pki writes.
+func writeSPIFFE(t *testing.T, dir string, peers []raft.Peer) {
+	authority := certstest.Authority(t, nil, 365*certstest.Day)
+	for _, p := range peers {
+		own := filepath.Join(dir, string(p.ID))
+		require.NoError(t, os.Mkdir(own, 0o700))
+		member := certstest.Member(t, authority, string(p.ID), func(c *x509.Certificate) {
+			c.DNSNames, c.IPAddresses = []string{string(p.ID) + ".test"}, nil
+			c.URIs[0].Scheme, c.URIs[0].Host = "spiffe", cluster
+		})
+		for name, text := range map[string]string{"tls.crt": member.PEM, "tls.key": member.KeyPEM, "ca.crt": authority.PEM} {
+			require.NoError(t, os.WriteFile(filepath.Join(own, name), []byte(text), 0o600))
+		}
 	}
 }

@@ -69,11 +69,12 @@ func startProcesses(t *testing.T, size int, s Settings) *group {
 		id := fmt.Sprint("n", i+1)
 		g.peers = append(g.peers, raft.Peer{ID: raft.PeerID(id), Addr: id + ".test:7000"})
 	}
-	writeCertificates(t, dir, g.peers, s.Setup)
+	writeCertificates(t, filepath.Join(dir, "tls"), g.peers, s.Setup)
 	for _, p := range g.peers {
 		base := filepath.Join(dir, string(p.ID))
 		s.Self, s.Peers, s.Proxies, s.Dir = p, g.peers, make(map[string]string), base
-		s.Cert, s.Key, s.CA = base+".crt", base+".key", filepath.Join(dir, "ca.crt")
+		own := filepath.Join(dir, "tls", string(p.ID))
+		s.Cert, s.Key, s.CA = filepath.Join(own, "tls.crt"), filepath.Join(own, "tls.key"), filepath.Join(own, "ca.crt")
 		g.hosts = append(g.hosts, &host{t: t, name: string(p.ID), settings: s})
 	}
 	for _, from := range g.hosts {

@@ -26,7 +26,7 @@ var excused = map[string][]string{
 	"works only on the caller's own values": {
 		"raft.Configuration.Clone", "raft.Configuration.Description", "raft.Configuration.Members", "raft.Configuration.SameMembers",
 		"raft.DecodeConfiguration", "raft.EncodeConfiguration", "raft.ParsePeers", "transport.Encode", "transport.EncodeRequest",
-		"transport.EncodedBytes", "typed.IndexTo",
+		"transport.EncodedBytes", "typed.IndexTo", "pki.Authority.Issue", "pki.Authority.Renew",
 	},
 	"uses its list only until it returns": {
 		"client.New", "grpctransport.ServerCredentials", "rafttest.Group.Crash", "rafttest.Group.Partition", "rafttest.Group.Restart",

@@ -8,53 +8,55 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
-	"net"
-	"net/url"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport/pki"
 )
 
 // Cluster is the name of the cluster in every certificate.
 const Cluster = "bench"
 
-// tlsKey is the fixed key of every certificate. The benchmark needs only the cost of TLS, not its protection.
-var tlsKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-
-// certify creates a member's certificate, and the CA certificate that signs it.
-func certify(id string) (leaf, authority *x509.Certificate, err error) {
-	sign := func(c, by *x509.Certificate) (*x509.Certificate, error) {
-		c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
-		der, err := x509.CreateCertificate(rand.Reader, c, by, tlsKey.Public(), tlsKey)
-		if err != nil {
-			return nil, err
-		}
-		return x509.ParseCertificate(der)
-	}
-	authority = &x509.Certificate{
-		Subject: pkix.Name{CommonName: Cluster}, IsCA: true, BasicConstraintsValid: true,
-	}
-	if authority, err = sign(authority, authority); err != nil {
-		return nil, nil, err
-	}
-	leaf, err = sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: id}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		URIs: []*url.URL{{Scheme: "raft", Host: Cluster, Path: "/" + id}},
-	}, authority)
-	return leaf, authority, err
-}
-
-// MutualTLS returns the TLS configuration of a member.
-func MutualTLS(id string) (*tls.Config, error) {
-	leaf, authority, err := certify(id)
+// authority has a fixed key, so that all processes trust each other without sharing a file. The benchmark needs only the
+// cost of TLS, not its protection.
+var authority = sync.OnceValues(func() (*pki.Authority, error) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	root := &x509.Certificate{Subject: pkix.Name{CommonName: Cluster}, IsCA: true, BasicConstraintsValid: true,
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
+	certificate, signErr := x509.CreateCertificate(rand.Reader, root, root, key.Public(), key)
+	secret, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	f, err := os.CreateTemp("", "bench-authority")
 	if err != nil {
 		return nil, err
 	}
-	roots := x509.NewCertPool()
-	roots.AddCert(authority)
-	return &tls.Config{RootCAs: roots, ClientCAs: roots, Certificates: []tls.Certificate{
-		{Certificate: [][]byte{leaf.Raw}, PrivateKey: tlsKey, Leaf: leaf},
-	}}, nil
+	defer os.Remove(f.Name())
+	err = errors.Join(signErr, keyErr, pem.Encode(f, &pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		pem.Encode(f, &pem.Block{Type: "PRIVATE KEY", Bytes: secret}), f.Close())
+	if err != nil {
+		return nil, err
+	}
+	return pki.LoadAuthority(f.Name())
+})
+
+// MutualTLS returns the TLS configuration of a member.
+func MutualTLS(id string) (*tls.Config, error) {
+	dir, err := os.MkdirTemp("", "bench-tls")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	if err := WriteCertificates(id, dir); err != nil {
+		return nil, err
+	}
+	files, err := pki.MutualTLS(dir, filepath.Join(dir, "ca.crt"))
+	if err != nil {
+		return nil, err
+	}
+	own, err := files.GetCertificate(nil)
+	return &tls.Config{RootCAs: files.RootCAs, ClientCAs: files.ClientCAs, Certificates: []tls.Certificate{*own}}, err
 }
 
 // ClientTLS returns a TLS configuration that trusts the members' CA, and presents no client certificate.
@@ -68,17 +70,9 @@ func ClientTLS() (*tls.Config, error) {
 
 // WriteCertificates writes a member's tls.crt, tls.key and ca.crt into dir, which it creates if necessary.
 func WriteCertificates(id, dir string) error {
-	leaf, authority, err := certify(id)
-	if err != nil {
-		return err
+	a, err := authority()
+	if err == nil {
+		_, err = a.Issue(dir, pki.Names{Cluster: Cluster, IDs: []raft.PeerID{raft.PeerID(id)}, Hosts: []string{"127.0.0.1"}}, 0)
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(tlsKey)
-	if err != nil {
-		return err
-	}
-	write := func(name, kind string, der []byte) error {
-		return os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600)
-	}
-	return errors.Join(os.MkdirAll(dir, 0o755), write("tls.crt", "CERTIFICATE", leaf.Raw),
-		write("ca.crt", "CERTIFICATE", authority.Raw), write("tls.key", "PRIVATE KEY", key))
+	return err
 }

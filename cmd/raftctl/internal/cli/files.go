@@ -43,7 +43,7 @@ const IncompleteSuffix = ".incomplete"
 func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
 	dir, err := vfs.NewTempDir(filepath.Dir(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, Failed(fmt.Errorf("the directory %s does not exist", filepath.Dir(name)), adviceForMissing(name))
+		return 0, MissingDirectory(name)
 	}
 	if err != nil {
 		return 0, err
@@ -68,11 +68,13 @@ func replaceFile(name string, write func(io.Writer) error) (bytes int64, err err
 	return info.Size(), cmp.Or(vfs.OS().SyncDir(filepath.Dir(name)), gaps)
 }
 
-func adviceForMissing(name string) string {
+// MissingDirectory returns the failure for a new file whose directory does not exist.
+func MissingDirectory(name string) error {
+	next := "create that directory, or name a file in another one"
 	if strings.HasPrefix(name, "~") {
-		return "write the full path, because no shell has expanded the ~"
+		next = "write the full path, because no shell has expanded the ~"
 	}
-	return "create that directory, or name a file in another one"
+	return Failed(fmt.Errorf("the directory %s does not exist", filepath.Dir(name)), next)
 }
 
 // WriteFile writes a file that only its owner can read. It atomically replaces an existing file.
