@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -14,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
@@ -53,7 +53,10 @@ func (g shards) list(ids ...string) {
 	}
 	text, err := json.Marshal(map[string]any{"shards": 4, "processes": all})
 	require.NoError(g, err)
-	require.NoError(g, cli.WriteFile(filepath.Join(g.dir, "layout.json"), text))
+	// Running processes read the file, so replace it atomically.
+	layout := filepath.Join(g.dir, "layout.json")
+	require.NoError(g, os.WriteFile(layout+".new", text, 0o600))
+	require.NoError(g, os.Rename(layout+".new", layout))
 	g.ask(ids...)
 }
 

@@ -67,8 +67,7 @@ var mayPanic = allowance{
 // maySleep lists the functions outside tests that may sleep, each with the reason.
 var maySleep = allowance{
 	"examples/grpc/drain.go:drain":                     "gRPC does not tell a server when its clients have seen a health status",
-	"examples/counter/certificates.go:loadAuthority":   "briefly, and no event says that another process has closed a file",
-	"examples/counter/certificates.go:removeTemporary": "briefly, and no event says that another process has closed a file",
+	"examples/counter/certificates.go:makeCertificate": "briefly, and no event says that another process has written a file",
 
 	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only while this endpoint or its peer closes",
 	"cluster/route_serve.go:Cluster.awaitCommands":     "briefly, and only in Stop",

@@ -23,24 +23,6 @@ func NewFile(name string, write func(io.Writer) error) (bytes int64, err error) 
 	if _, err := os.Lstat(name); err == nil {
 		return 0, Failed(fmt.Errorf("%s exists", name), "choose another name, or remove the file")
 	}
-	return replaceFile(name, write)
-}
-
-// Incomplete marks an error after which the partly written file should be kept. The file's name gets the suffix
-// ".incomplete".
-type Incomplete struct{ Err error }
-
-// Error implements error.
-func (i Incomplete) Error() string { return i.Err.Error() }
-
-// Unwrap returns the underlying error.
-func (i Incomplete) Unwrap() error { return i.Err }
-
-// IncompleteSuffix ends the name of a file that was kept after an [Incomplete] error.
-const IncompleteSuffix = ".incomplete"
-
-// replaceFile is like NewFile, but replaces an older file.
-func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
 	dir, err := vfs.NewTempDir(filepath.Dir(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, MissingDirectory(name)
@@ -68,6 +50,19 @@ func replaceFile(name string, write func(io.Writer) error) (bytes int64, err err
 	return info.Size(), cmp.Or(vfs.OS().SyncDir(filepath.Dir(name)), gaps)
 }
 
+// Incomplete marks an error after which the partly written file should be kept. The file's name gets the suffix
+// ".incomplete".
+type Incomplete struct{ Err error }
+
+// Error implements error.
+func (i Incomplete) Error() string { return i.Err.Error() }
+
+// Unwrap returns the underlying error.
+func (i Incomplete) Unwrap() error { return i.Err }
+
+// IncompleteSuffix ends the name of a file that was kept after an [Incomplete] error.
+const IncompleteSuffix = ".incomplete"
+
 // MissingDirectory returns the failure for a new file whose directory does not exist.
 func MissingDirectory(name string) error {
 	next := "create that directory, or name a file in another one"
@@ -75,15 +70,6 @@ func MissingDirectory(name string) error {
 		next = "write the full path, because no shell has expanded the ~"
 	}
 	return Failed(fmt.Errorf("the directory %s does not exist", filepath.Dir(name)), next)
-}
-
-// WriteFile writes a file that only its owner can read. It atomically replaces an existing file.
-func WriteFile(name string, data []byte) error {
-	_, err := replaceFile(name, func(w io.Writer) error {
-		_, err := w.Write(data)
-		return err
-	})
-	return err
 }
 
 // StandardStream is the file name that stands for standard input or output.

@@ -31,7 +31,8 @@ func TestNextFileRemovesThePartOfAKilledRun(t *testing.T) {
 	child.AwaitLog("written")
 	child.Kill()
 
-	require.NoError(t, WriteFile(filepath.Join(dir, "tuesday"), nil))
+	_, err := NewFile(filepath.Join(dir, "tuesday"), func(io.Writer) error { return nil })
+	require.NoError(t, err)
 
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
