@@ -295,7 +295,7 @@ func TestChangesNeedAuthorization(t *testing.T) {
 
 			r = send(t, n, request, nil, nobody)
 			require.Equal(t, 403, r.Code, request)
-			require.Equal(t, map[string]any{"error": "who are you?", "changed": "no"}, r.body)
+			require.Equal(t, map[string]any{"error": "who are you?", "changed": "no", "code": "forbidden"}, r.body)
 		}
 		require.Equal(t, before, n.Status().Configuration)
 

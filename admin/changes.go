@@ -54,9 +54,19 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 		}
 	}
 	for _, id := range form["witness"] {
-		if !markWitness(raft.PeerID(strings.TrimSpace(id)), peers["add"], peers["learner"],
+		if !givePriority(raft.PeerID(strings.TrimSpace(id)), raft.Witness, peers["add"], peers["learner"],
 			peers["replace"]) {
 			return nil, fmt.Errorf("witness=%s is not the id of a peer in add, learner or replace", id)
+		}
+	}
+	for _, text := range form["priority"] {
+		id, number, _ := strings.Cut(text, "=")
+		priority, err := strconv.Atoi(number)
+		if err != nil {
+			return nil, fmt.Errorf("priority=%s is not ID=NUMBER", text)
+		}
+		if !givePriority(raft.PeerID(id), priority, peers["add"], peers["learner"], peers["replace"]) {
+			changes = append(changes, node.SetPriority(raft.PeerID(id), priority))
 		}
 	}
 	voters, learners := peers["replace"], peers["learner"]
@@ -78,14 +88,6 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 	for _, p := range peers["addr"] {
 		changes = append(changes, node.SetAddr(p.ID, p.Addr))
 	}
-	for _, text := range form["priority"] {
-		id, number, _ := strings.Cut(text, "=")
-		priority, err := strconv.Atoi(number)
-		if err != nil {
-			return nil, fmt.Errorf("priority=%s is not ID=NUMBER", text)
-		}
-		changes = append(changes, node.SetPriority(raft.PeerID(id), priority))
-	}
 	// Reject an empty or repeated if-index. Ignoring it would make the membership change unconditional.
 	if form.Has("if-index") {
 		text := strings.TrimSpace(strings.Join(form["if-index"], ","))
@@ -98,12 +100,13 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 	return changes, nil
 }
 
-// markWitness marks the peer with this ID as a witness in all lists, and reports whether any list contains it.
-func markWitness(id raft.PeerID, lists ...[]raft.Peer) (found bool) {
+// givePriority sets the priority of the peer with this ID in all lists, and reports whether it has done so. It leaves a peer
+// alone that already has another priority.
+func givePriority(id raft.PeerID, priority int, lists ...[]raft.Peer) (found bool) {
 	for _, list := range lists {
 		for i := range list {
-			if list[i].ID == id {
-				list[i].Priority, found = raft.Witness, true
+			if list[i].ID == id && (list[i].Priority == 0 || list[i].Priority == priority) {
+				list[i].Priority, found = priority, true
 			}
 		}
 	}

@@ -145,7 +145,7 @@ func (h *clusterHandler) findGroup(w http.ResponseWriter, r *http.Request) {
 		reply(w, http.StatusOK, g)
 	case confirmed:
 		reply(w, http.StatusNotFound, adminjson.Failure{
-			Error: fmt.Sprintf("the cluster has no group %q", name), Changed: "no",
+			Error: fmt.Sprintf("the cluster has no group %q", name), Code: adminjson.CodeNoGroup, Changed: "no",
 			Next: "correct the name, which is case-sensitive; raftctl groups lists them",
 		})
 	default:

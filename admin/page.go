@@ -7,13 +7,15 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 )
 
-// URLLabel is the key in node.Options.Labels for the URL at which a member has mounted [Handler],
+// URLLabel, which is "admin-url", is the key in node.Options.Labels for the URL at which a member has mounted [Handler],
 // such as https://10.0.0.1:8080/raft. With it the page links to the pages of the other members, and
-// raftctl finds all members from the address of one. raftctl follows a URL only to the host of
-// that member's own address, and sends a password there only over HTTPS, or on loopback.
-const URLLabel = "admin-url"
+// raftctl and [Client] find all members from the address of one. They follow a URL only to the host of
+// that member's own address, and send a password there only over HTTPS, or on loopback.
+const URLLabel = adminjson.URLLabel
 
 //go:embed page
 var pageFiles embed.FS

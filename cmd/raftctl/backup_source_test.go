@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
@@ -113,7 +113,7 @@ func TestBackupOutlastsAnyTwoBadDisks(t *testing.T) {
 			for second := range diskFaults {
 				bad, began := first+","+second, time.Now()
 				require.Contains(t, requireBackup(t, 1, "-a", bad+",sound"), "in place of http://"+first+":")
-				require.LessOrEqual(t, time.Since(began), 2*backup.BasePatience, bad)
+				require.LessOrEqual(t, time.Since(began), 2*remote.BasePatience, bad)
 				requireBackup(t, 1, "-a", bad+",sound", "--timeout=10s", "--stale")
 
 				file := filepath.Join(t.TempDir(), "backup")

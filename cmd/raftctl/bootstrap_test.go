@@ -19,7 +19,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -89,8 +89,8 @@ func TestBootstrapWaitsThroughEachPhaseOfAStart(t *testing.T) {
 				fmt.Fprint(w, leaderStatus)
 			}
 		}))
-		open := remote.Dial
-		remote.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		open := cli.Dial
+		cli.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if time.Since(began) < 2*time.Second {
 				return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 			}

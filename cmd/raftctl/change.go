@@ -7,21 +7,18 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// change is a membership change. It maps each parameter of POST /members to its peers.
-type change map[string][]raft.Peer
-
 // parseChange builds a membership change from the user's arguments, which are keyed by operation, such as "add" or
 // "remove".
-func parseChange(typed url.Values) (c change, err error) {
-	c = change{}
+func parseChange(typed url.Values) (c remote.Change, err error) {
+	c = remote.Change{}
 	for parameter, args := range typed {
 		// Some operations take only member IDs. The others, including "witness", take ID=HOST:PORT.
-		if !takesAddress(parameter) && parameter != "witness" {
+		if !remote.TakesAddress(parameter) && parameter != "witness" {
 			for _, id := range cli.Items(args...) {
 				c[parameter] = append(c[parameter], raft.Peer{ID: raft.PeerID(id)})
 			}
@@ -32,47 +29,9 @@ func parseChange(typed url.Values) (c change, err error) {
 	return c, nil
 }
 
-func takesAddress(parameter string) bool {
-	return parameter == "add" || parameter == "learner" || parameter == "addr"
-}
-
-func (c change) form() url.Values {
-	form := url.Values{}
-	for parameter, peers := range c {
-		for _, p := range peers {
-			value := string(p.ID)
-			if takesAddress(parameter) {
-				value += "=" + p.Addr
-			}
-			form.Add(parameter, value)
-		}
-	}
-	return form
-}
-
-// roleAfter maps a membership operation to the role that its peers have afterwards.
-var roleAfter = map[string]string{
-	"add": "voter", "promote": "voter", "learner": "learner", "demote": "learner", "remove": "",
-}
-
-// isMadeIn reports whether the members in s reflect the change.
-func (c change) isMadeIn(s remote.Status) bool {
-	for parameter, peers := range c {
-		role, setsRole := roleAfter[parameter]
-		for _, p := range peers {
-			m := s.MemberWith(p.ID)
-			if (setsRole && m.Role != role) || (takesAddress(parameter) && m.Addr != p.Addr) ||
-				(parameter == "witness" && !m.Witness) {
-				return false
-			}
-		}
-	}
-	return len(s.Members) > 0
-}
-
-// absentFrom returns the IDs that the change removes although they are not members. Such IDs are allowed, so that a
+// absentFrom returns the IDs that a change removes although they are not members. Such IDs are allowed, so that a
 // removal can be repeated. But an ID that differs from a member's ID only in case is an error.
-func (c change) absentFrom(s *remote.Status) (absent []string, err error) {
+func absentFrom(c remote.Change, s *remote.Status) (absent []string, err error) {
 	for _, p := range c["remove"] {
 		id := string(p.ID)
 		if s.MemberWith(p.ID).ID != "" || len(s.Members) == 0 {
@@ -116,12 +75,11 @@ func (t *tool) changeMembers(ctx context.Context, typed url.Values) error {
 		return err
 	}
 	var absent []string
-	r := remote.Request{Path: "/members", Parameters: c.form(), Before: func(s *remote.Status) (err error) {
-		absent, err = c.absentFrom(s)
-		return err
-	}}
 	stop := t.ShowProgress(ctx, t.changeProgress)
-	s, raw, err := remote.Call(ctx, &t.Client, r, c.isMadeIn)
+	s, err := t.ChangeMembers(ctx, c, 0, func(s *remote.Status) (err error) {
+		absent, err = absentFrom(c, s)
+		return err
+	})
 	stop()
 	if err != nil {
 		return err
@@ -133,7 +91,7 @@ func (t *tool) changeMembers(ctx context.Context, typed url.Values) error {
 	for _, id := range absent {
 		text += id + " was not a member. "
 	}
-	return t.Print(raw, text+"Members: "+s.Names())
+	return t.Print(s, text+"Members: "+s.Names())
 }
 
 // changeProgress says how far the new voters have caught up. Only the leader knows that.

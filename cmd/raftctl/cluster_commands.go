@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -30,8 +30,8 @@ type clusterAction func(ctx context.Context, c *remote.ClusterClient, args []str
 func (t *tool) clusterCommands() []*cobra.Command {
 	var yes bool
 	command := func(use, short string, args cobra.PositionalArgs, do clusterAction) *cobra.Command {
-		return t.Limited(&cobra.Command{Use: use, Short: short, Args: args,
-			Annotations: map[string]string{remote.AllGroups: "true"},
+		return cli.Limited(&t.Client, &cobra.Command{Use: use, Short: short, Args: args,
+			Annotations: map[string]string{cli.AllGroups: "true"},
 			RunE: cli.Action(func(ctx context.Context, args []string) error {
 				c, err := t.NeedCluster(ctx)
 				if err != nil {
@@ -83,7 +83,7 @@ func (t *tool) createGroup(ctx context.Context, c *remote.ClusterClient, args []
 	if err != nil {
 		return err
 	}
-	return t.Print(g, fmt.Sprintf("done. %s runs on %s", g.Name, cli.Join(g.Replicas, ", ")))
+	return t.Print(g, fmt.Sprintf("done. %s runs on %s", g.Name, remote.Join(g.Replicas, ", ")))
 }
 
 func (t *tool) createGroups(ctx context.Context, c *remote.ClusterClient, names []string) error {
@@ -123,7 +123,7 @@ func (t *tool) deleteNamed(ctx context.Context, c *remote.ClusterClient, args []
 			return err
 		}
 		return t.Planned(fmt.Sprintf("delete the group %s for good, with its data on %s", g.Name,
-			cli.Join(g.Replicas, ", ")))
+			remote.Join(g.Replicas, ", ")))
 	}
 	order := url.Values{"name": args}
 	if discard {

@@ -19,7 +19,6 @@ import (
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -60,9 +59,9 @@ func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
 // serveInMemory leads all connections of raftctl to a handler.
 func serveInMemory(t *testing.T, h http.Handler) {
-	p, server, before := pipes{conns: make(chan net.Conn)}, &http.Server{Handler: h}, remote.Dial
+	p, server, before := pipes{conns: make(chan net.Conn)}, &http.Server{Handler: h}, cli.Dial
 	p.ctx, p.close = context.WithCancel(context.Background())
-	remote.Dial = func(context.Context, string, string) (net.Conn, error) {
+	cli.Dial = func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		select {
 		case p.conns <- far:
@@ -76,7 +75,7 @@ func serveInMemory(t *testing.T, h http.Handler) {
 	t.Cleanup(func() {
 		require.NoError(t, server.Close())
 		served.Wait()
-		remote.Dial = before
+		cli.Dial = before
 	})
 }
 

@@ -18,8 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/report"
 	"github.com/jraft-go/jraft/internal/duration"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 )
 
 const (
@@ -167,16 +168,17 @@ func (a *debugArchive) miss(what string, cause error) {
 
 // addVerdict adds the output of "raftctl members".
 func (a *debugArchive) addVerdict(ctx context.Context, c *remote.Client) {
-	report, _, err := redacting(c).Examine(ctx)
+	examined, err := redacting(c).Examine(ctx)
+	result := report.Of(examined)
 	var encoded []byte
 	if err == nil {
-		encoded, err = json.MarshalIndent(report, "", "  ")
+		encoded, err = json.MarshalIndent(result, "", "  ")
 	}
 	if err != nil {
 		a.miss("the verdict", err)
 		return
 	}
-	a.add("members.txt", []byte(cli.Printable(report.String())+"\n"))
+	a.add("members.txt", []byte(cli.Printable(result.String())+"\n"))
 	a.add("members.json", encoded)
 }
 

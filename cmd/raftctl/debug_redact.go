@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 )
 
 // This file removes the application's data from the files of "raftctl debug". It lists what may stay, and not what

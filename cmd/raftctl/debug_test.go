@@ -22,7 +22,7 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -71,7 +71,7 @@ func (t *tool) groupsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "groups", Short: "List the groups of processes that run many groups",
 		Long: `Name the addresses of all processes: only the leader of a group knows how its members are.
 No sleeping group is woken. raftctl members --group ID has the details of one.`,
-		Args: cobra.NoArgs, Annotations: map[string]string{remote.AllGroups: "true"},
+		Args: cobra.NoArgs, Annotations: map[string]string{cli.AllGroups: "true"},
 		PreRunE: func(*cobra.Command, []string) error { return filter.check() },
 		RunE: cli.Action(func(ctx context.Context, _ []string) error {
 			if cluster := t.FindCluster(ctx); cluster != nil {
@@ -117,7 +117,7 @@ func (l groupList) String() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "GROUP\tSTATE\tLEADER\tTERM\tAPPLIED\tVOTERS\tLEARNERS\tSLEEPING\tPROBLEMS")
-	cell := func(ids ...raft.PeerID) string { return cmp.Or(cli.Join(ids, ","), "-") }
+	cell := func(ids ...raft.PeerID) string { return cmp.Or(remote.Join(ids, ","), "-") }
 	for i := range l.Groups {
 		g, sleeping := &l.Groups[i], "no"
 		if g.Sleeping {
@@ -156,7 +156,7 @@ func (l clusterGroups) String() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "GROUP\tSTATE\tLEADER\tAPPLIED\tVOTERS\tLEARNERS\tID\tPROBLEMS")
-	cell := func(ids ...raft.PeerID) string { return cmp.Or(cli.Join(ids, ","), "-") }
+	cell := func(ids ...raft.PeerID) string { return cmp.Or(remote.Join(ids, ","), "-") }
 	for _, g := range l.Groups {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", g.Name, g.State, cell(g.Leader), g.Applied,
 			cell(g.Voters...), cell(g.Learners...), g.Group, kindsOf(g.Problems))

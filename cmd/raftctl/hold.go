@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -39,7 +39,7 @@ For processes that run many groups, it releases every held group, or only that o
 			}
 			return t.release(ctx, names, held)
 		})}
-	return cli.YesFlag(t.Limited(c), &yes)
+	return cli.YesFlag(cli.Limited(&t.Client, c), &yes)
 }
 
 // findHeld returns a client for each group whose background work may be paused by --hold. Only leaders report the

@@ -2,8 +2,9 @@
 // admin; the commands below "dir" work on the data directory of a member that does not run, and
 // those below "cert" make certificates.
 //
-// This package assembles the commands, and implements the smaller ones. Below internal, package remote is the client,
-// backup takes and restores backups, stopped has the commands below "dir", and cli has the output and the errors.
+// This package assembles the commands, and implements the smaller ones. Below internal, package report formats the members'
+// health, backup takes and restores backups, stopped has the commands below "dir", and cli has the flags, the output and the
+// errors. The client is internal/operate/remote, which also carries out the calls of admin.Client.
 package main
 
 import (
@@ -19,8 +20,8 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/stopped"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 )
 
 const help = `raftctl operates the members of a Raft group.
@@ -104,7 +105,7 @@ func run(ctx context.Context, args []string, out, messages io.Writer) int {
 	if !errors.As(err, &f) { // cobra did not understand the command line
 		f = &cli.Failure{Text: err.Error(), Changed: "no", Next: "see raftctl --help", Code: cli.ExitUsage}
 	}
-	f.Print(messages, t.JSON)
+	cli.PrintFailure(messages, f, t.JSON)
 	return f.Code
 }
 

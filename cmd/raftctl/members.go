@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/report"
 	"github.com/jraft-go/jraft/internal/duration"
 )
 
@@ -30,13 +31,14 @@ be stopped: all of the above holds for every group. Name the addresses of all pr
 For a cluster one address is enough. It also shows zones, the directory, and the moves under way.`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(ctx context.Context, _ []string) error {
-			report, verdict, err := t.Examine(ctx)
+			examined, err := t.Examine(ctx)
 			if err != nil {
 				return err
 			}
-			err = t.Print(report, report.String())
+			result := report.Of(examined)
+			err = t.Print(result, result.String())
 			if check || spare > 0 {
-				err = errors.Join(err, verdict(spare))
+				err = errors.Join(err, examined.Check(spare))
 			}
 			return err
 		})}
@@ -69,21 +71,21 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
-		report, _, err := t.Examine(ctx)
+		examined, err := t.Examine(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		text := ""
+		result, text := report.Of(examined), ""
 		if err != nil {
 			text = err.Error()
 		} else {
-			text = report.String()
+			text = result.String()
 		}
 		text = time.Now().Format(time.TimeOnly) + "  " + text + "\n"
 		if cli.IsTerminal(t.Out) && !t.JSON {
 			fmt.Fprint(t.Out, home)
 		}
-		if err := t.Print(report, text); err != nil {
+		if err := t.Print(result, text); err != nil {
 			return err
 		}
 		select {

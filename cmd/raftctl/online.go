@@ -10,8 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
-	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -28,14 +27,17 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.deleteGroupCommand(), t.bootstrapCommand(), t.debugCommand(),
 	}
 	all = append(all, t.clusterCommands()...)
+	var flags cli.ClientFlags
 	for _, c := range all {
 		c.GroupID = online
-		t.Client.Flags(c)
+		flags.AddTo(c)
 		do := c.RunE
 		c.RunE = func(c *cobra.Command, args []string) error {
-			if err := t.Prepare(c); err != nil {
+			client, err := flags.Prepare(c)
+			if err != nil {
 				return err
 			}
+			t.Client = *client
 			return do(c, args)
 		}
 	}
@@ -43,7 +45,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 }
 
 func (t *tool) changeCommand(use, short, parameter string) *cobra.Command {
-	return t.editsMembers(t.Limited(&cobra.Command{Use: use, Short: short,
+	return t.editsMembers(cli.Limited(&t.Client, &cobra.Command{Use: use, Short: short,
 		Args: cobra.MinimumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, args []string) error {
 			return t.changeMembers(ctx, url.Values{parameter: args})
@@ -82,7 +84,7 @@ one among its voters, beside two full voters or more, so replace it with --remov
 	c.Flags().BoolVar(&learner, "learner", false, "without a vote")
 	c.Flags().BoolVar(&witness, "witness", false, "add the member as a witness, which keeps the log and no state")
 	c.Flags().StringArrayVar(&removed, "remove", nil, "the `id` of a member to remove in the same change")
-	return t.Limited(c)
+	return cli.Limited(&t.Client, c)
 }
 
 func (t *tool) removeCommand() *cobra.Command {
@@ -108,34 +110,30 @@ func (t *tool) removeCommand() *cobra.Command {
 			}
 			return t.Planned("remove " + strings.Join(args, ", ") + " from the members " + members)
 		})}
-	return cli.YesFlag(t.Limited(c), &yes)
+	return cli.YesFlag(cli.Limited(&t.Client, c), &yes)
 }
 
 func (t *tool) transferCommand() *cobra.Command {
-	return t.Limited(&cobra.Command{Use: "transfer [ID]", Args: cobra.MaximumNArgs(1),
+	return cli.Limited(&t.Client, &cobra.Command{Use: "transfer [ID]", Args: cobra.MaximumNArgs(1),
 		Short: "Transfer leadership to a voter, by default to the most suitable one",
 		RunE: cli.Action(func(ctx context.Context, args []string) error {
-			r, to := remote.Request{Path: "/transfer", Parameters: url.Values{}}, ""
+			var to raft.PeerID
 			if len(args) > 0 {
-				to = strings.TrimSpace(args[0])
-				r.Parameters.Set("to", to)
+				to = raft.PeerID(strings.TrimSpace(args[0]))
 			}
-			s, raw, err := remote.Call(ctx, &t.Client, r, func(s remote.Status) bool {
-				return s.Leader != "" && (to == "" || string(s.Leader) == to)
-			})
+			leader, raw, err := t.Transfer(ctx, to)
 			if err != nil {
 				return err
 			}
-			return t.Print(raw, "done. The leader is "+string(s.Leader))
+			return t.Print(raw, "done. The leader is "+string(leader))
 		})})
 }
 
 func (t *tool) snapshotCommand() *cobra.Command {
-	return t.Limited(&cobra.Command{Use: "snapshot", Args: cobra.NoArgs,
+	return cli.Limited(&t.Client, &cobra.Command{Use: "snapshot", Args: cobra.NoArgs,
 		Short: "Take a snapshot on the first full member that answers",
 		RunE: cli.Action(func(ctx context.Context, _ []string) error {
-			s, raw, err := remote.Call(ctx, &t.Client, remote.Request{Path: "/snapshot", Harmless: true},
-				func(s *adminjson.Snapshot) bool { return s == nil || s.Index > 0 })
+			s, raw, err := t.Snapshot(ctx)
 			if err != nil {
 				return err
 			}
@@ -150,7 +148,7 @@ func (t *tool) snapshotCommand() *cobra.Command {
 func (t *tool) bootstrapCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "bootstrap", Short: "Bootstrap a new group, once, on machines with an autopilot",
-		Args: cobra.NoArgs, Annotations: map[string]string{remote.AllGroups: "true"},
+		Args: cobra.NoArgs, Annotations: map[string]string{cli.AllGroups: "true"},
 		Long: `Machines with an autopilot and BootstrapNever wait for their group, and never bootstrap one
 by themselves. This command has them do so. Name the addresses of all machines: it does nothing if
 one of them knows of a group, and fails if one does not answer.
@@ -169,5 +167,5 @@ For the processes of a new cluster, it bootstraps the directory.`,
 			}
 		}),
 	}
-	return t.LimitedTo(c, remote.BootstrapTime, "1m")
+	return cli.LimitedTo(&t.Client, c, remote.BootstrapTime, "1m")
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/duration"
 	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -160,8 +160,8 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 		if found := t.FindCluster(ctx); found != nil {
 			return inCluster(ctx, found, args, yes)
 		}
-		cluster := t.PlacementCluster(parallel)
-		cluster.Patience = patience
+		cluster := placement.Cluster{Parallel: parallel, Patience: patience}
+		cluster.Addrs, cluster.Client = t.ForPlacement()
 		plan, err := makePlan(ctx, cluster, args)
 		switch {
 		case err != nil:
@@ -180,7 +180,7 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 		}
 		return t.Print(placed{true, plan}, describePlan(plan, false)+"done.")
 	})
-	return cli.YesFlag(t.Limited(c), &yes)
+	return cli.YesFlag(cli.Limited(&t.Client, c), &yes)
 }
 
 // whyNoPlan replaces the planning error err with advice if the command was mistakenly used on single-group processes.

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -38,10 +38,11 @@ func answering(t *testing.T, text string) string {
 
 // clientWith returns the client that a command with these flags would use.
 func clientWith(t testing.TB, flags ...string) *remote.Client {
-	c, cmd := &remote.Client{}, &cobra.Command{}
-	c.Flags(cmd)
+	parsed, cmd := &cli.ClientFlags{}, &cobra.Command{}
+	parsed.AddTo(cmd)
 	require.NoError(t, cmd.ParseFlags(flags))
-	require.NoError(t, c.Prepare(cmd))
+	c, err := parsed.Prepare(cmd)
+	require.NoError(t, err)
 	return c
 }
 

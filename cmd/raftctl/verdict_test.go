@@ -176,7 +176,7 @@ func (c canned) transcript(t *testing.T, line string) string {
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		var f *cli.Failure
 		require.ErrorAs(t, err, &f)
-		f.Print(&messages, asJSON)
+		cli.PrintFailure(&messages, f, asJSON)
 		code = f.Code
 	}
 	text := out.String()

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -22,7 +22,7 @@ func (v verification) String() string {
 	text := fmt.Sprintf("compared the states after entry %d", v.Index)
 	add := func(what string, ids []raft.PeerID) {
 		if len(ids) > 0 {
-			text += "\n" + what + ": " + cli.Join(ids, ", ")
+			text += "\n" + what + ": " + remote.Join(ids, ", ")
 		}
 	}
 	add("equal", v.Agreed)
@@ -54,7 +54,7 @@ func compareStates(ctx context.Context, group *remote.Client) (verification, jso
 }
 
 func (t *tool) verifyCommand() *cobra.Command {
-	return t.Limited(&cobra.Command{Use: "verify", Args: cobra.NoArgs,
+	return cli.Limited(&t.Client, &cobra.Command{Use: "verify", Args: cobra.NoArgs,
 		Short: "Compare the states of all members",
 		Long: `Every member hashes its state at the same index, while commands go on. The state machine must
 implement fsm.Digester. The exit code is 4 if states differ, and 1 if a member was not compared.

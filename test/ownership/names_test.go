@@ -29,11 +29,12 @@ var excused = map[string][]string{
 		"transport.EncodedBytes", "typed.IndexTo", "pki.Authority.Issue", "pki.Authority.Renew",
 	},
 	"uses its list only until it returns": {
-		"client.New", "grpctransport.ServerCredentials", "rafttest.Group.Crash", "rafttest.Group.Partition", "rafttest.Group.Restart",
+		"admin.Client.ChangePeers", "client.New", "grpctransport.ServerCredentials", "rafttest.Group.Crash", "rafttest.Group.Partition", "rafttest.Group.Restart",
 		"rafttest.Group.SlowDisk", "transport.Network.Partition", "typed.Map.Count", "typed.IndexOf.Count",
 		"service.Run", "service.RunCluster", "service.RunMachine",
 	},
-	"an option, whose list is used up by the function that takes the option": {"admin.WithHosts", "typed.Errors"},
+	"builds its result anew from the members' answers, as TestClientStatusBelongsToTheCaller shows": {"admin.Client.Status"},
+	"an option, whose list is used up by the function that takes the option":                        {"admin.WithHosts", "typed.Errors"},
 	"the program's result, which the library only reads at once": {
 		"*.Options.LookupHost", "*.FS.List", "*transport.WithIdentity",
 	},

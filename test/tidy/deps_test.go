@@ -65,3 +65,13 @@ func TestServiceDependencies(t *testing.T) {
 		}
 	}
 }
+
+// Package admin has the client that raftctl is built on, but must not bring raftctl's modules.
+func TestAdminDependencies(t *testing.T) {
+	const format = "{{with .Module}}{{.Path}}{{end}}"
+	for _, m := range strings.Fields(goCommand(t, "list", "-deps", "-f", format, "./admin")) {
+		if m != module && !slices.Contains(nodeModules, m) {
+			t.Errorf("admin depends on %s, which every user would have to compile", m)
+		}
+	}
+}

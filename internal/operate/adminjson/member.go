@@ -136,6 +136,9 @@ type WitnessLog struct {
 	Limit int64 `json:"limit"`
 }
 
+// URLLabel is the label with the admin URL of a member; see admin.URLLabel.
+const URLLabel = "admin-url"
+
 // Description is the JSON form of [raft.Description]: the version and labels of a member.
 type Description struct {
 	ID      raft.PeerID       `json:"id"`

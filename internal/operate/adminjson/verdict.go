@@ -37,7 +37,18 @@ type Probe struct {
 // Failure is the answer to a request that has failed.
 type Failure struct {
 	Error string `json:"error"`
+	// Code identifies the cause for programs. A code never changes its meaning. Release 16 sends none.
+	Code string `json:"code,omitempty"`
 	// Changed says whether the request took effect despite the error: "no", "yes" or "maybe".
 	Changed string `json:"changed"`
 	Next    string `json:"next,omitempty"`
 }
+
+// These are the codes of a [Failure] that other packages than admin use. docs/reference/ADMIN_API.md lists all codes.
+const (
+	CodeNoGroup     = "no-group"
+	CodePassword    = "password"
+	CodeStarting    = "starting"
+	CodeStopped     = "stopped"
+	CodeUnreachable = "unreachable"
+)

@@ -76,7 +76,7 @@ func (o *Monitor) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = json.NewEncoder(w).Encode(adminjson.Failure{
-			Error: string(o.Host().ID()) + " serves no admin routes", Changed: "no",
+			Error: string(o.Host().ID()) + " serves no admin routes", Code: adminjson.CodeStarting, Changed: "no",
 			Next: "wait until it has started; the program must call admin.ClusterHandler in every process",
 		})
 	}

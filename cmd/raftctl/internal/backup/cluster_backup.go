@@ -13,50 +13,17 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
-	store "github.com/jraft-go/jraft/snapshot"
 )
 
 // A cluster's backup is an archive that stores each group under its user-visible name instead of its ID. From those
 // names, a restore can recreate the groups on any set of machines.
-
-// renameToName rewrites a downloaded backup so that it has the group's user-visible name in place of the group's ID.
-// Only groups that package cluster manages have such names; other backups are returned unchanged.
-func renameToName(c *remote.Client, b *backupfile.Backup) (io.Reader, error) {
-	if c.GroupName() == "" || string(b.Group) != c.Group() {
-		return b, nil
-	}
-	return store.RenameExport(b, b.Cluster, c.GroupName())
-}
-
-// renameToID replaces the cluster and the group's name in a backup by the cluster and the ID of the group that receives it.
-func renameToID(body io.ReadCloser, cluster string, id raft.GroupID) io.ReadCloser {
-	return &lazyBody{body, sync.OnceValues(func() (io.Reader, error) {
-		return store.RenameExport(body, cluster, id)
-	})}
-}
-
-// lazyBody delays open until the first Read. A piped backup can be read only once, and an unread one can still be sent
-// to another member.
-type lazyBody struct {
-	io.Closer
-	open func() (io.Reader, error)
-}
-
-// Read implements io.Reader.
-func (l *lazyBody) Read(p []byte) (int, error) {
-	r, err := l.open()
-	if err != nil {
-		return 0, err
-	}
-	return r.Read(p)
-}
 
 // toBackUp returns the groups to back up, by name. Its second result names the groups that are skipped because they are
 // on disk, but not in the cluster's directory.
@@ -104,7 +71,7 @@ var errExcepted = errors.New("--except names it")
 // downloadThroughAny calls downloadCluster with c. That process lists the groups and relays all requests, so after a
 // failure the backup starts over through another process.
 func (t *taker) downloadThroughAny(
-	ctx context.Context, c *remote.ClusterClient, run *backupRun, flags backupFlags, w io.Writer,
+	ctx context.Context, c *remote.ClusterClient, run *remote.BackupRun, flags backupFlags, w io.Writer,
 ) error {
 	var gaps error
 	var untried *remote.Client
@@ -127,8 +94,8 @@ func (t *taker) downloadThroughAny(
 			if c = untried.FindCluster(ctx); c == nil || c.ID != tried.ID {
 				return err
 			}
-			run.passOver(addr, err)
-			if err := rewind(f); err != nil {
+			run.PassOver(addr, err)
+			if err := remote.Rewind(f); err != nil {
 				return err
 			}
 		}
@@ -142,7 +109,7 @@ func (t *taker) downloadThroughAny(
 // downloadCluster writes an archive of the groups that exist throughout the download. If the backups of some groups
 // fail, it leaves those groups out, and returns an error of type [cli.Incomplete].
 func (t *taker) downloadCluster(
-	ctx context.Context, c *remote.ClusterClient, run *backupRun, flags backupFlags, file backupfile.File,
+	ctx context.Context, c *remote.ClusterClient, run *remote.BackupRun, flags backupFlags, file backupfile.File,
 ) error {
 	groups, unlisted, err := t.toBackUp(ctx, c, flags)
 	if err != nil {
@@ -155,7 +122,7 @@ func (t *taker) downloadCluster(
 	}
 	var m groupMeter
 	defer t.output.ShowProgress(ctx, m.line("received", len(names)))()
-	sources := run.sourcesOf(names, true)
+	sources := run.SourcesOf(names, true)
 	source := func(ctx context.Context, name raft.GroupID, w io.Writer) error {
 		defer m.groups.Add(1)
 		if _, found := slices.BinarySearch(wanted, name); !found {
@@ -173,7 +140,7 @@ func (t *taker) downloadCluster(
 		if errors.Is(cause, errExcepted) {
 			return backupfile.Missing
 		}
-		if sources[name].dropSender(ctx, cause) {
+		if sources[name].DropSender(ctx, cause) {
 			m.groups.Add(-1)
 			return backupfile.Again
 		}
@@ -252,7 +219,7 @@ var errGroupDeadline = errors.New("it has used half of the --timeout that was le
 const downloadTries = 3
 
 func downloadNamed(
-	ctx context.Context, c *remote.ClusterClient, g adminjson.ClusterGroup, source *backupSource, turn time.Time, w io.Writer,
+	ctx context.Context, c *remote.ClusterClient, g adminjson.ClusterGroup, source *remote.BackupSource, turn time.Time, w io.Writer,
 ) error {
 	if g.State == adminjson.Creating {
 		return errors.New("it is being restored")
@@ -269,19 +236,19 @@ func downloadNamed(
 	}).Stop()
 	name := g.Name
 	watcher.Go(func() {
-		if err := awaitBreakdown(ctx, c, name, source.run.stale, &written); err != nil {
+		if err := awaitBreakdown(ctx, c, name, source.IsStale(), &written); err != nil {
 			giveUp(err)
 		}
 	})
 	for try := 1; ; try++ {
-		err := source.download(ctx, c.ReplicasOf(g), io.MultiWriter(&written, w))
+		err := source.Download(ctx, c.ReplicasOf(g), io.MultiWriter(&written, w))
 		if err != nil && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if err == nil || written.Load() > 0 || try == downloadTries {
 			return err
 		}
-		source.dropSender(ctx, err)
+		source.DropSender(ctx, err)
 		now, lost := c.Lookup(ctx, g.Name)
 		if lost != nil || now.Group != g.Group {
 			return err

@@ -28,7 +28,7 @@ func (t *taker) deferFailure(err error) error {
 		fmt.Fprintf(t.output.Messages, "warning: %s: %s\n", DeferVariable, cli.Printable(failed.Error()))
 		return err
 	}
-	f.Print(t.output.Messages, t.output.JSON)
+	cli.PrintFailure(t.output.Messages, f, t.output.JSON)
 	return nil
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 )
 
 const holdChoices = "add --hold for a copy, which then waits for raftctl release; or add --hold=false if " +

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
 )
@@ -32,7 +32,7 @@ func (m *groupMeter) line(verb string, of int) func(context.Context) string {
 }
 
 // downloadAll writes an archive of all groups of the Hosts.
-func (t *taker) downloadAll(ctx context.Context, run *backupRun, flags backupFlags, w io.Writer) error {
+func (t *taker) downloadAll(ctx context.Context, run *remote.BackupRun, flags backupFlags, w io.Writer) error {
 	v, err := t.client.LookAtHosts(ctx)
 	if err != nil {
 		return err
@@ -64,15 +64,15 @@ func (t *taker) downloadAll(ctx context.Context, run *backupRun, flags backupFla
 	var m groupMeter
 	defer t.output.ShowProgress(ctx, m.line("received", len(groups)))()
 	f, isFile := w.(backupfile.File)
-	sources := run.sourcesOf(groups, isFile)
+	sources := run.SourcesOf(groups, isFile)
 	source := func(ctx context.Context, g raft.GroupID, w io.Writer) error {
 		defer m.groups.Add(1)
-		return sources[g].download(ctx, clients[g], io.MultiWriter(w, &m.bytes))
+		return sources[g].Download(ctx, clients[g], io.MultiWriter(w, &m.bytes))
 	}
 	if isFile {
 		err = backupfile.WriteArchiveFile(ctx, f, v.Hosts[0].Cluster, groups, source,
 			func(g raft.GroupID, cause error) backupfile.Gap {
-				if sources[g].dropSender(ctx, cause) {
+				if sources[g].DropSender(ctx, cause) {
 					m.groups.Add(-1)
 					return backupfile.Again
 				}

@@ -3,18 +3,7 @@ package cli
 import (
 	"fmt"
 	"strings"
-
-	"github.com/jraft-go/jraft/raft"
 )
-
-// Join formats a list of IDs.
-func Join(ids []raft.PeerID, separator string) string {
-	var texts []string
-	for _, id := range ids {
-		texts = append(texts, string(id))
-	}
-	return strings.Join(texts, separator)
-}
 
 // CountGroups returns a text such as "1 group" or "2 groups".
 func CountGroups(n int) string {

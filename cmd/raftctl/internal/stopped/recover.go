@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -150,7 +150,7 @@ func (t *dirTool) clientForRecovery() *remote.Client {
 	if cli.Getenv(remote.AddrVariable) == "" {
 		return nil
 	}
-	c, err := remote.FromEnvironment()
+	c, err := new(cli.ClientFlags).Client()
 	if err != nil {
 		t.warnOfUnasked(err)
 		return nil

@@ -12,10 +12,10 @@ import (
 	"text/tabwriter"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 

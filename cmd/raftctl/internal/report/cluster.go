@@ -1,8 +1,7 @@
-package remote
+package report
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,38 +11,11 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
-	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 )
 
 // clusterReport is the output of "raftctl members" for a cluster.
 type clusterReport struct{ adminjson.Cluster }
-
-// survey fetches the cluster's health report. If the only problem is that some members' health is still unknown, for
-// example after an election, it polls for up to confirmTime.
-func (c *ClusterClient) survey(ctx context.Context) (clusterReport, error) {
-	isFault := func(f adminjson.HostFinding) bool { return f.Kind != health.Unconfirmed }
-	for end := time.Now().Add(confirmTime); ; {
-		v, err := c.Verdict(ctx)
-		if err != nil || v.Health.OK || slices.ContainsFunc(v.Health.Problems, isFault) ||
-			time.Now().After(end) || !Sleep(ctx, ConfirmPause) {
-			return clusterReport{v}, err
-		}
-	}
-}
-
-// check implements --check. It returns an error unless the cluster is healthy, and every group can tolerate the given
-// number of voter failures.
-func (r clusterReport) check(spare uint) error {
-	switch {
-	case !r.Health.OK:
-		return cli.Failed(fmt.Errorf("problems found: %d", len(r.Health.Problems)),
-			"see the output; raftctl groups --problems lists the groups")
-	case uint(max(r.Health.Spare, 0)) < spare:
-		return cli.Failed(fmt.Errorf("the weakest group %s", spareText(r.Health.Spare)),
-			"start more processes, or raise the cluster's Replicas")
-	}
-	return nil
-}
 
 // String formats a table of the cluster's processes, followed by the replica moves in progress and any problems.
 func (r clusterReport) String() string {
@@ -92,13 +64,13 @@ func (r clusterReport) String() string {
 		b.WriteString("last scheduled backup: " + r.LastBackup.UTC().Format(time.RFC3339) + "\n")
 	}
 	for _, f := range r.Health.Warnings {
-		b.WriteString("warning: " + describeFinding(f) + "\n")
+		b.WriteString("warning: " + remote.DescribeFinding(f) + "\n")
 	}
 	for _, f := range r.Health.Problems {
-		b.WriteString(describeFinding(f) + "\n")
+		b.WriteString(remote.DescribeFinding(f) + "\n")
 	}
 	if r.Health.OK {
-		b.WriteString("all groups commit. The weakest " + spareText(r.Health.Spare) +
+		b.WriteString("all groups commit. The weakest " + remote.SpareText(r.Health.Spare) +
 			"\nno problems found")
 	}
 	return strings.TrimSuffix(b.String(), "\n")
@@ -113,11 +85,4 @@ func describeMove(m adminjson.Move) string {
 		text += " to " + string(m.To)
 	}
 	return strings.TrimSuffix(text+": "+m.Phase, ": ")
-}
-
-func describeFinding(f adminjson.HostFinding) string {
-	if len(f.Examples) == 0 {
-		return f.Finding.String()
-	}
-	return health.Some(f.Examples, f.Groups) + ": " + f.Finding.String()
 }

@@ -1,4 +1,4 @@
-package remote
+package report
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -23,17 +24,17 @@ func TestDescribeData(t *testing.T) {
 		{`{"earliest_entry":` + early + `,"earliest_state":` + late + `}`,
 			"can go back to 2027-01-04T10:00:01Z; can continue any backup since 2027-01-01T10:00:01Z"},
 	} {
-		var s Status
+		var s remote.Status
 		require.NoError(t, json.Unmarshal([]byte(c.answer), &s))
-		require.Equal(t, c.want, s.describeData())
+		require.Equal(t, c.want, describeData(&s))
 	}
 }
 
 func TestMembersShowsWhoReachesBackToTheLastBackup(t *testing.T) {
 	day := func(n int) time.Time { return time.Date(2027, 1, n, 0, 0, 0, 0, time.UTC) }
 	// member takes days of the month, or 0 for a time that is not reported.
-	member := func(id raft.PeerID, backup, state, entry int) *Status {
-		s := &Status{}
+	member := func(id raft.PeerID, backup, state, entry int) *remote.Status {
+		s := &remote.Status{}
 		s.ID = id
 		for field, n := range map[*time.Time]int{&s.LastBackup: backup, &s.EarliestState: state, &s.EarliestEntry: entry} {
 			if n > 0 {
@@ -44,20 +45,20 @@ func TestMembersShowsWhoReachesBackToTheLastBackup(t *testing.T) {
 	}
 	const prefix = "last scheduled backup: 2027-01-05T00:00:00Z; members above that reach back to it: "
 	for name, c := range map[string]struct {
-		members []*Status
+		members []*remote.Status
 		want    []string
 	}{
-		"no backup":             {[]*Status{member("n1", 0, 9, 2)}, nil},
-		"no reach":              {[]*Status{member("n1", 5, 0, 0)}, nil},
-		"the archive is short":  {[]*Status{member("n1", 5, 9, 6), member("n2", 5, 9, 7)}, []string{prefix + "none"}},
-		"n2 has joined since":   {[]*Status{member("n1", 5, 9, 2), member("n2", 0, 7, 8)}, []string{prefix + "n1"}},
-		"n1 has missed reports": {[]*Status{member("n1", 1, 9, 2), member("n2", 5, 9, 3)}, []string{prefix + "n1, n2"}},
-		"n2 is a witness":       {[]*Status{member("n1", 5, 9, 6), member("n2", 5, 0, 0)}, []string{prefix + "none"}},
-		"an older snapshot":     {[]*Status{member("n1", 5, 4, 6)}, []string{prefix + "n1"}},
-		"the whole log":         {[]*Status{member("n1", 5, 6, 6)}, []string{prefix + "n1"}},
+		"no backup":             {[]*remote.Status{member("n1", 0, 9, 2)}, nil},
+		"no reach":              {[]*remote.Status{member("n1", 5, 0, 0)}, nil},
+		"the archive is short":  {[]*remote.Status{member("n1", 5, 9, 6), member("n2", 5, 9, 7)}, []string{prefix + "none"}},
+		"n2 has joined since":   {[]*remote.Status{member("n1", 5, 9, 2), member("n2", 0, 7, 8)}, []string{prefix + "n1"}},
+		"n1 has missed reports": {[]*remote.Status{member("n1", 1, 9, 2), member("n2", 5, 9, 3)}, []string{prefix + "n1, n2"}},
+		"n2 is a witness":       {[]*remote.Status{member("n1", 5, 9, 6), member("n2", 5, 0, 0)}, []string{prefix + "none"}},
+		"an older snapshot":     {[]*remote.Status{member("n1", 5, 4, 6)}, []string{prefix + "n1"}},
+		"the whole log":         {[]*remote.Status{member("n1", 5, 6, 6)}, []string{prefix + "n1"}},
 	} {
-		r := groupReport{Answers: c.members, group: &HostedGroup{}}
-		r.group.status = c.members[0]
+		r := groupReport{Answers: c.members, group: &remote.HostedGroup{}}
+		r.group.Status = c.members[0]
 		var got []string
 		for _, line := range r.conclusion() {
 			if !strings.HasPrefix(line, "data of ") && !strings.HasPrefix(line, "no problems found") {
@@ -70,17 +71,17 @@ func TestMembersShowsWhoReachesBackToTheLastBackup(t *testing.T) {
 
 func TestMembersWarnsIfNoArchiveReachesTheLastBackup(t *testing.T) {
 	backup := time.Unix(1e9, 0)
-	short, other := &Status{}, &Status{}
+	short, other := &remote.Status{}, &remote.Status{}
 	short.LastBackup, short.ArchiveSince, other.ArchiveSince = backup, backup.Add(time.Hour), backup.Add(time.Millisecond)
-	require.Len(t, describeLastBackup([]*Status{short, other}), 1)
-	require.Contains(t, describeLastBackup([]*Status{short})[1], "warning: no member")
+	require.Len(t, describeLastBackup([]*remote.Status{short, other}), 1)
+	require.Contains(t, describeLastBackup([]*remote.Status{short})[1], "warning: no member")
 }
 
 func TestEmptyMemberDoesNotReachBack(t *testing.T) {
 	backup := time.Unix(1e9, 0)
-	var members []*Status
+	var members []*remote.Status
 	for id, last := range []raft.Index{0, 1, 7} {
-		s := &Status{}
+		s := &remote.Status{}
 		s.ID, s.Log.First, s.Log.Last = raft.PeerID(fmt.Sprint("n", id)), 1, last
 		s.LastBackup, s.ArchiveSince = backup, time.Unix(1, 0)
 		members = append(members, s)

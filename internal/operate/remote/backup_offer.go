@@ -1,4 +1,4 @@
-package backup
+package remote
 
 import (
 	"cmp"
@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
@@ -35,7 +33,7 @@ const (
 type backupOffer struct {
 	addr string
 	// status is nil if the address has not answered like a running member.
-	status *remote.Status
+	status *Status
 	// applied is the member's applied index. It is 0 if it is unknown, or if the member has declined to give any backup.
 	applied raft.Index
 	// patience is how long the member may send nothing before another one is asked.
@@ -50,11 +48,11 @@ type backupOffer struct {
 
 	// One of these fields is set when the request has its answer. unreachable means that nothing was sent.
 	backup      *backupfile.Backup
-	refusal     *cli.Failure
+	refusal     *Failure
 	unreachable error
 }
 
-func (s *backupSource) newOffer(member *remote.Client, st *remote.Status) *backupOffer {
+func (s *BackupSource) newOffer(member *Client, st *Status) *backupOffer {
 	o := &backupOffer{addr: member.Addrs()[0], status: st, isIrreplaceable: s.run.diverged}
 	var bytes int64
 	if st != nil {
@@ -78,7 +76,7 @@ func (s *backupSource) newOffer(member *remote.Client, st *remote.Status) *backu
 }
 
 // mostApplied returns the highest applied index among the offers and the earlier senders.
-func (s *backupSource) mostApplied(offers []*backupOffer) raft.Index {
+func (s *BackupSource) mostApplied(offers []*backupOffer) raft.Index {
 	s.run.mu.Lock()
 	defer s.run.mu.Unlock()
 	most := s.sentApplied
@@ -90,33 +88,33 @@ func (s *backupSource) mostApplied(offers []*backupOffer) raft.Index {
 
 // overdue returns a channel that fires when the next member should be asked too.
 func (o *backupOffer) overdue() <-chan time.Time {
-	isStall := func(f remote.Finding) bool { return f.Member == o.status.ID && f.Kind == health.Stalled }
+	isStall := func(f Finding) bool { return f.Member == o.status.ID && f.Kind == health.Stalled }
 	switch {
 	case o.isIrreplaceable:
 		return nil
 	case o.status != nil && slices.ContainsFunc(o.status.Verdict().Problems, isStall):
-		return time.After(min(o.patience, remote.ReadTime))
+		return time.After(min(o.patience, ReadTime))
 	}
 	return time.After(o.patience)
 }
 
 // await sends the request, and reads the response up to the end of the backup's header.
-func (o *backupOffer) await(ctx context.Context, member *remote.Client, r remote.Request) {
+func (o *backupOffer) await(ctx context.Context, member *Client, r Request) {
 	if o.isBehind {
 		r.Parameters = maps.Clone(r.Parameters)
 		r.Parameters.Del("stale")
 	}
 	response, connected, err := member.Send(ctx, o.addr, r)
 	if err != nil && connected {
-		o.refusal = cli.InContext(r.Unconfirmed(err))
+		o.refusal = r.lost(err)
 		return
 	}
 	if err != nil {
 		o.unreachable = err
 		return
 	}
-	if o.refusal = remote.RefusalOf(o.addr, response); o.refusal != nil {
-		o.refusal.Changed, o.refusal.Code = "no", cli.ExitFailed
+	if o.refusal = RefusalOf(o.addr, response); o.refusal != nil {
+		o.refusal.Changed, o.refusal.Code = "no", ExitFailed
 		if o.isBehind {
 			o.refusal.Text = fmt.Sprintf("%s has an older state; to accept that, name only its address: %s", o.addr, o.refusal.Text)
 		}
@@ -125,7 +123,7 @@ func (o *backupOffer) await(ctx context.Context, member *remote.Client, r remote
 	context.AfterFunc(ctx, func() { response.Body.Close() })
 	b, err := backupfile.Open(causeReader{ctx, response.Body})
 	if err != nil {
-		o.refusal = cli.InContext(cli.Failed(fmt.Errorf("read the answer: %w", err), remote.CheckAddress))
+		o.refusal = InContext(Failed(fmt.Errorf("read the answer: %w", err), CheckAddress))
 		return
 	}
 	o.backup = b
@@ -146,19 +144,19 @@ func (c causeReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// findOffer returns the first offer whose backup has begun. Like [remote.Call], it waits for a member that is starting.
-func (s *backupSource) findOffer(ctx context.Context, c *remote.Client, r remote.Request) (*backupOffer, error) {
-	for end := time.Now().Add(min(remote.AnswerTime, time.Until(c.Deadline()))); ; {
+// findOffer returns the first offer whose backup has begun. Like [Call], it waits for a member that is starting.
+func (s *BackupSource) findOffer(ctx context.Context, c *Client, r Request) (*backupOffer, error) {
+	for end := time.Now().Add(min(AnswerTime, time.Until(c.Deadline()))); ; {
 		o, err := s.askInTurn(ctx, c, r)
-		f, refused := errors.AsType[*cli.Failure](err)
-		if !refused || !f.Starting || time.Until(end) <= remote.ConfirmPause || !remote.Sleep(ctx, remote.ConfirmPause) {
+		f, refused := errors.AsType[*Failure](err)
+		if !refused || !f.Starting || time.Until(end) <= ConfirmPause || !Sleep(ctx, ConfirmPause) {
 			return o, err
 		}
 	}
 }
 
 // askInTurn asks one more member whenever a request has failed or is overdue.
-func (s *backupSource) askInTurn(ctx context.Context, c *remote.Client, r remote.Request) (*backupOffer, error) {
+func (s *BackupSource) askInTurn(ctx context.Context, c *Client, r Request) (*backupOffer, error) {
 	var open, refused []*backupOffer
 	var silent error
 	answered := make(chan *backupOffer)
@@ -180,13 +178,13 @@ func (s *backupSource) askInTurn(ctx context.Context, c *remote.Client, r remote
 			st, err := member.Probe(ctx, member.Addrs()[0], len(queue))
 			queue = queue[1:]
 			switch {
-			case errors.Is(err, remote.ErrHost):
+			case errors.Is(err, ErrHost):
 				return nil, err
-			case remote.IsAbsent(err):
+			case IsAbsent(err):
 				continue
 			case err != nil:
 				silent = errors.Join(silent, err)
-				s.run.passOver(member.Addrs()[0], nil)
+				s.run.PassOver(member.Addrs()[0], nil)
 				continue
 			}
 			o := s.newOffer(member, st)
@@ -211,7 +209,7 @@ func (s *backupSource) askInTurn(ctx context.Context, c *remote.Client, r remote
 		open = slices.Delete(open, at, at+1)
 		if o.backup != nil {
 			for _, overtaken := range open[:at] {
-				s.run.passOver(overtaken.addr, errors.New("its backup did not begin in time: check its disk"))
+				s.run.PassOver(overtaken.addr, errors.New("its backup did not begin in time: check its disk"))
 			}
 			return o, nil
 		}
@@ -219,7 +217,7 @@ func (s *backupSource) askInTurn(ctx context.Context, c *remote.Client, r remote
 		switch {
 		case o.unreachable != nil:
 			silent = errors.Join(silent, o.unreachable)
-			s.run.passOver(o.addr, nil)
+			s.run.PassOver(o.addr, nil)
 		case o.refusal.Local: // A witness, for instance, refuses without being at fault.
 			o.applied = 0
 			refused = append(refused, o)
@@ -227,21 +225,21 @@ func (s *backupSource) askInTurn(ctx context.Context, c *remote.Client, r remote
 			return nil, o.refusal
 		default:
 			refused = append(refused, o)
-			s.run.passOver(o.addr, o.refusal)
+			s.run.PassOver(o.addr, o.refusal)
 		}
 	}
 }
 
 // explain returns the error for a backup that no member has given. It lists each distinct reason.
-func (s *backupSource) explain(c *remote.Client, refused []*backupOffer, silent error) error {
+func (s *BackupSource) explain(c *Client, refused []*backupOffer, silent error) error {
 	s.run.mu.Lock()
 	defer s.run.mu.Unlock()
-	var chief *cli.Failure
+	var chief *Failure
 	var reasons []string
 	if s.firstBreak != nil {
-		chief, reasons = cli.InContext(s.firstBreak), []string{s.firstBreak.Error()}
+		chief, reasons = InContext(s.firstBreak), []string{s.firstBreak.Error()}
 	}
-	starting := false
+	starting, soon := false, false
 	for _, o := range refused {
 		// Prefer the advice of a member that could have given a backup. Other errors may come from a proxy.
 		if chief == nil || (chief.Local && o.status != nil) {
@@ -250,12 +248,13 @@ func (s *backupSource) explain(c *remote.Client, refused []*backupOffer, silent 
 		if !slices.Contains(reasons, o.refusal.Text) {
 			reasons = append(reasons, o.refusal.Text)
 		}
-		starting = starting || remote.IsStarting(o.status, o.refusal)
+		starting = starting || IsStarting(o.status, o.refusal)
+		soon = soon || o.refusal.Soon
 	}
 	if chief == nil {
 		return c.Unanswered(silent)
 	}
 	all := *chief
-	all.Text, all.Starting = strings.Join(reasons, "\n"), starting
+	all.Text, all.Starting, all.Soon = strings.Join(reasons, "\n"), starting, soon || starting
 	return &all
 }

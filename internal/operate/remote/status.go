@@ -26,13 +26,13 @@ func (s *Status) UnmarshalJSON(data []byte) error {
 func (s *Status) Names() string {
 	var list []string
 	for _, m := range s.Members {
-		list = append(list, string(m.ID)+" ("+roleOf(&m, m.Role)+")")
+		list = append(list, string(m.ID)+" ("+RoleOf(&m, m.Role)+")")
 	}
 	return strings.Join(list, ", ")
 }
 
-// roleOf returns the role to display for a member, such as "voter", "witness" or "witness, learner".
-func roleOf(m *adminjson.Member, role string) string {
+// RoleOf returns the role to display for a member, such as "voter", "witness" or "witness, learner".
+func RoleOf(m *adminjson.Member, role string) string {
 	switch {
 	case !m.Witness:
 		return role
@@ -55,7 +55,7 @@ func (s *Status) MemberWith(id raft.PeerID) adminjson.Member {
 // asHost converts a member's status to the report format of a multi-group process, so that the same code can handle
 // both.
 func (s *Status) asHost(addr string) *Host {
-	r := &Replica{status: s, GroupRow: adminjson.GroupRow{
+	r := &Replica{Status: s, GroupRow: adminjson.GroupRow{
 		Group: s.Group, Life: s.Life, Leader: s.Leader, Term: s.Term, Applied: s.Log.Applied,
 		Index: s.Index,
 	}}
@@ -85,3 +85,12 @@ func (s *Status) Verdict() *adminjson.Health {
 // oneLine doubles the backslash of each \n and \t in JSON text. The decoded strings then contain these escape sequences
 // instead of real newlines and tabs, so they print on one line.
 var oneLine = strings.NewReplacer(`\\`, `\\`, `\n`, `\\n`, `\t`, `\\t`)
+
+// Join formats a list of IDs.
+func Join(ids []raft.PeerID, separator string) string {
+	var texts []string
+	for _, id := range ids {
+		texts = append(texts, string(id))
+	}
+	return strings.Join(texts, separator)
+}

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,15 +14,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/spf13/cobra"
-
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/internal/duration"
 )
 
 const (
-	defaultTimeout = time.Hour
 	// GraceTime is how long raftctl waits beyond --timeout. The member aborts the request at the timeout, and the extra
 	// time lets raftctl receive its response, which says whether anything was changed.
 	GraceTime = time.Second
@@ -46,13 +39,20 @@ type Request struct {
 // Unconfirmed returns the error for a request that a member may or may not have carried out.
 func (r *Request) Unconfirmed(err error) error {
 	if r.Harmless {
-		return cli.Failed(err, "repeat the command")
+		return Failed(err, "repeat the command")
 	}
 	next := "look at raftctl members; repeating the command does no harm"
 	if r.Upload != nil {
 		next = "keep the writers stopped, and repeat the command"
 	}
-	return &cli.Failure{Text: err.Error(), Changed: "maybe", Next: next, Code: cli.ExitUnknown}
+	return &Failure{Text: err.Error(), Changed: "maybe", Next: next, Code: ExitUnknown, Cause: err}
+}
+
+// lost returns the failure of a request whose connection has broken before the answer came.
+func (r *Request) lost(err error) *Failure {
+	f := InContext(r.Unconfirmed(err))
+	f.Soon = true
+	return f
 }
 
 // Call posts a request, decodes the JSON response, and validates it with the callback. Status 200 alone could come from
@@ -73,14 +73,6 @@ func Call[T any](
 	return answer, raw, err
 }
 
-// limit returns a context that expires shortly after --timeout.
-func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	timeout := cmp.Or(c.timeout, defaultTimeout)
-	c.deadline = time.Now().Add(timeout)
-	return context.WithDeadlineCause(ctx, c.deadline.Add(GraceTime),
-		fmt.Errorf("the --timeout of %v has passed", timeout))
-}
-
 // post sends the request to the first member that carries it out. It goes on to the next address
 // only if nothing was changed. The caller closes the body of the response.
 //
@@ -89,7 +81,7 @@ func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc
 func (c *Client) post(ctx context.Context, r Request) (io.ReadCloser, error) {
 	for end := time.Now().Add(min(AnswerTime, time.Until(c.deadline))); ; {
 		body, err := c.postOnce(ctx, r)
-		f, refused := errors.AsType[*cli.Failure](err)
+		f, refused := errors.AsType[*Failure](err)
 		if !refused || !f.Starting || time.Until(end) <= ConfirmPause || !Sleep(ctx, ConfirmPause) {
 			return body, err
 		}
@@ -98,9 +90,9 @@ func (c *Client) post(ctx context.Context, r Request) (io.ReadCloser, error) {
 
 func (c *Client) postOnce(ctx context.Context, r Request) (io.ReadCloser, error) {
 	body, err := c.PostToNamed(ctx, r)
-	if f, ok := errors.AsType[*cli.Failure](err); ok && f.Local && f.Changed == "no" && !r.Host {
+	if f, ok := errors.AsType[*Failure](err); ok && f.Local && f.Changed == "no" && !r.Host && c.memory == nil {
 		// Try the members that the user did not list. The given address may be a learner, which rejects changes but
-		// knows the voters.
+		// knows the voters. A client that follows its group has chosen among all members already.
 		if others := c.Others(ctx); len(others.addrs) > 0 {
 			return others.PostToNamed(ctx, r)
 		}
@@ -110,9 +102,9 @@ func (c *Client) postOnce(ctx context.Context, r Request) (io.ReadCloser, error)
 
 // PostToNamed posts the request to the client's addresses in turn. Unlike [Call], it looks for no other members.
 func (c *Client) PostToNamed(ctx context.Context, r Request) (io.ReadCloser, error) {
-	var refused *cli.Failure
+	var refused *Failure
 	var silent error
-	starting := false
+	starting, soon := false, false
 	for i, addr := range c.addrs {
 		s, err := c.Probe(ctx, addr, len(c.addrs)-i)
 		switch {
@@ -131,9 +123,11 @@ func (c *Client) PostToNamed(ctx context.Context, r Request) (io.ReadCloser, err
 				return nil, err
 			}
 		}
-		response, connected, err := c.Send(ctx, addr, r)
+		sending, stopWatching := c.watch(ctx, addr, r)
+		response, connected, err := c.Send(sending, addr, r)
+		stopWatching()
 		if err != nil && connected {
-			return nil, r.Unconfirmed(err)
+			return nil, r.lost(err)
 		}
 		if err != nil {
 			silent = errors.Join(silent, err)
@@ -144,7 +138,7 @@ func (c *Client) PostToNamed(ctx context.Context, r Request) (io.ReadCloser, err
 			return response.Body, nil
 		}
 		if r.Harmless {
-			f.Changed, f.Code = "no", cli.ExitFailed
+			f.Changed, f.Code = "no", ExitFailed
 		}
 		if f.Changed != "no" || !f.Local {
 			return nil, f
@@ -153,10 +147,10 @@ func (c *Client) PostToNamed(ctx context.Context, r Request) (io.ReadCloser, err
 		if refused == nil || s != nil {
 			refused = f
 		}
-		starting = starting || IsStarting(s, f)
+		starting, soon = starting || IsStarting(s, f), soon || f.Soon
 	}
 	if refused != nil {
-		refused.Starting = starting
+		refused.Starting, refused.Soon = starting, soon || starting
 		return nil, refused
 	}
 	return nil, c.Unanswered(silent)
@@ -189,8 +183,11 @@ func (c *Client) Send(
 	left := max(time.Until(c.deadline).Round(time.Millisecond), time.Millisecond)
 	form := url.Values{"timeout": {left.String()}}
 	maps.Copy(form, r.Parameters)
-	var got atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { got.Store(true) }}
+	var isTraced, got atomic.Bool
+	trace := &httptrace.ClientTrace{
+		GetConn: func(string) { isTraced.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { got.Store(true) },
+	}
 	q, err := c.newRequest(httptrace.WithClientTrace(ctx, trace), http.MethodPost, addr, r.Path,
 		strings.NewReader(form.Encode()))
 	if err != nil {
@@ -209,27 +206,5 @@ func (c *Client) Send(
 		q.Header.Set("Expect", "100-continue")
 	}
 	response, err := c.http.Do(q)
-	return response, got.Load(), err
-}
-
-// Limited adds the flag --timeout to a command, and enforces it.
-func (c *Client) Limited(cmd *cobra.Command) *cobra.Command {
-	return c.LimitedTo(cmd, defaultTimeout, "1h")
-}
-
-// LimitedTo is like [Client.Limited] with another default, which the help shows as the given text.
-func (c *Client) LimitedTo(cmd *cobra.Command, byDefault time.Duration, shown string) *cobra.Command {
-	cmd.Flags().Var(duration.Flag(&c.timeout, 0), "timeout", "give up after this time (default "+shown+")")
-	do := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if c.timeout < 0 {
-			return fmt.Errorf("--timeout is %v, need a positive time", c.timeout)
-		}
-		c.timeout = cmp.Or(c.timeout, byDefault)
-		ctx, cancel := c.limit(cmd.Context())
-		defer cancel()
-		cmd.SetContext(ctx)
-		return do(cmd, args)
-	}
-	return cmd
+	return response, got.Load() || (c.isWrapped && !isTraced.Load()), err
 }

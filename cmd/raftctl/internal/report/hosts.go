@@ -1,4 +1,4 @@
-package remote
+package report
 
 import (
 	"fmt"
@@ -8,27 +8,28 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 )
 
 // hostsReport is the output of "raftctl members" for processes that run many groups.
 type hostsReport struct {
 	At       time.Time         `json:"time"`
-	Hosts    []*Host           `json:"processes"`
+	Hosts    []*remote.Host    `json:"processes"`
 	Silent   map[string]string `json:"silent"`
 	States   map[string]int    `json:"groups"` // how many groups are in each state
 	Problems []string          `json:"problems"`
 	Warnings []string          `json:"warnings,omitempty"`
 
-	view *View
+	view *remote.View
 }
 
-func newHostsReport(v *View) *hostsReport {
-	r := &hostsReport{At: v.at, Hosts: v.Hosts, Silent: v.Silent, States: map[string]int{},
-		Problems: v.problems(), view: v}
+func newHostsReport(v *remote.View) *hostsReport {
+	r := &hostsReport{At: v.At, Hosts: v.Hosts, Silent: v.Silent, States: map[string]int{},
+		Problems: remote.Examination{View: v}.Problems(), view: v}
 	for _, g := range v.Groups {
 		r.States[g.State]++
 	}
-	r.Warnings = v.tally(func(g *HostedGroup) []Finding { return g.Warnings })
+	r.Warnings = v.Tally(func(g *remote.HostedGroup) []remote.Finding { return g.Warnings })
 	return r
 }
 
@@ -49,7 +50,7 @@ func (r *hostsReport) String() string {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", h.ID, h.Addr, n.Running, n.Leading,
 			n.Sleeping, n.Leaderless, n.Failed, n.Unstarted)
 	}
-	for _, id := range r.view.unasked() {
+	for _, id := range r.view.Unasked() {
 		fmt.Fprintln(w, string(id)+strings.Repeat("\t-", 7))
 	}
 	w.Flush()
@@ -66,7 +67,7 @@ func (r *hostsReport) String() string {
 	if len(r.Problems) > 0 {
 		return b.String() + "\n" + strings.Join(r.Problems, "\n")
 	}
-	if _, sentence := r.view.weakest(); sentence != "" {
+	if _, sentence := r.view.Weakest(); sentence != "" {
 		b.WriteString("\nall groups commit. " + sentence)
 	}
 	return b.String() + "\nno problems found"

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,11 +14,19 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 )
 
 const runningStatus = `{"id": "n1", "role": "leader", "leader": "n1", "members": [{"id": "n1", "addr": "a:1", "role": "voter"}]}`
+
+// clientOf returns the client and the context of a raftctl command with that timeout, or with the default if it is 0.
+func clientOf(t *testing.T, hosts string, timeout time.Duration, network http.RoundTripper) (context.Context, *Client) {
+	c, err := New(Options{Addrs: strings.Split(hosts, ","), Transport: &http.Transport{}})
+	require.NoError(t, err)
+	c.http.Transport, c.deadline = network, time.Now().Add(cmp.Or(timeout, time.Hour))
+	ctx, cancel := context.WithDeadline(t.Context(), c.deadline.Add(GraceTime))
+	t.Cleanup(cancel)
+	return ctx, c
+}
 
 // freezing is a network in virtual time. The host "frozen" never answers, and "freezes" answers no
 // POST.
@@ -47,19 +56,15 @@ func TestFrozenMembers(t *testing.T) {
 	}{
 		{hosts: "frozen,up", posted: "up", took: ReadTime},
 		{hosts: "frozen,up", posted: "up", timeout: time.Second, took: time.Second / 2},
-		{hosts: "frozen", took: AnswerTime, code: cli.ExitFailed},
-		{hosts: "frozen,frozen", timeout: time.Second, took: time.Second, code: cli.ExitFailed},
+		{hosts: "frozen", took: AnswerTime, code: ExitFailed},
+		{hosts: "frozen,frozen", timeout: time.Second, took: time.Second, code: ExitFailed},
 		{hosts: "freezes,up", posted: "freezes", timeout: time.Minute, took: time.Minute + GraceTime,
-			code: cli.ExitUnknown},
+			code: ExitUnknown},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var network freezing
-			c := Client{addrs: []string{row.hosts}, timeout: row.timeout}
-			require.NoError(t, c.connect())
-			c.http.Transport = &network
-			ctx, cancel := c.limit(t.Context())
-			defer cancel()
-			begin, f := time.Now(), &cli.Failure{}
+			ctx, c := clientOf(t, row.hosts, row.timeout, &network)
+			begin, f := time.Now(), &Failure{}
 			if _, err := c.post(ctx, Request{Path: "/transfer"}); err != nil {
 				require.ErrorAs(t, err, &f)
 			}
@@ -105,11 +110,7 @@ func TestRequestWaitsForAStartingMember(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begin := time.Now()
-			c := Client{addrs: []string{row.hosts}, timeout: row.timeout}
-			require.NoError(t, c.connect())
-			c.http.Transport = startingUp{runsAt: begin.Add(row.startup)}
-			ctx, cancel := c.limit(t.Context())
-			defer cancel()
+			ctx, c := clientOf(t, row.hosts, row.timeout, startingUp{runsAt: begin.Add(row.startup)})
 			_, err := c.post(ctx, Request{Path: "/transfer"})
 			if row.refused {
 				require.ErrorContains(t, err, "the member does not run yet", row)

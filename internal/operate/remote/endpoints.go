@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -61,7 +61,7 @@ func (c *Client) Endpoints(ctx context.Context) (sources []Endpoint, unreached [
 			add(string(id), addr, finder.users[addr], false)
 		}
 	}
-	for _, id := range v.unasked() {
+	for _, id := range v.Unasked() {
 		if !added[string(id)] {
 			unreached = append(unreached, id)
 		}
@@ -74,8 +74,8 @@ func (c *Client) memberAt(addr string) string {
 	if c.guide == nil {
 		return ""
 	}
-	for _, d := range c.guide.status.Descriptions {
-		if strings.TrimRight(d.Labels[admin.URLLabel], "/") == addr {
+	for _, d := range c.guide.Status.Descriptions {
+		if strings.TrimRight(d.Labels[adminjson.URLLabel], "/") == addr {
 			return string(d.ID)
 		}
 	}

@@ -5,24 +5,20 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-
-	"github.com/jraft-go/jraft/placement"
 )
 
-// PlacementCluster configures package placement with the client's addresses and credentials.
-func (c *Client) PlacementCluster(parallel int) placement.Cluster {
+// ForPlacement returns the client's addresses and credentials in the form that package placement takes.
+func (c *Client) ForPlacement() (addrs []string, client *http.Client) {
 	header := http.Header{}
 	if name, value, ok := strings.Cut(c.header, ":"); ok {
 		header.Set(strings.TrimSpace(name), strings.TrimSpace(value))
 	}
-	cluster := placement.Cluster{Parallel: parallel,
-		Client: &http.Client{Transport: withHeader{c.http.Transport, header}}}
 	for _, addr := range c.addrs {
 		u, _ := url.Parse(addr) // parseAddrs has checked it
 		u.User = c.users[addr]
-		cluster.Addrs = append(cluster.Addrs, u.String())
+		addrs = append(addrs, u.String())
 	}
-	return cluster
+	return addrs, &http.Client{Transport: withHeader{c.http.Transport, header}}
 }
 
 type withHeader struct {

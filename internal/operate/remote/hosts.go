@@ -11,19 +11,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // ErrHost is returned when a command needs a single group, but the process runs many groups and --group is not set.
-var ErrHost = cli.Failed(errors.New("these processes run many groups"),
+var ErrHost = Failed(errors.New("these processes run many groups"),
 	"name one with --group; raftctl groups lists them")
 
 // IsAbsent reports whether a Host has said that it does not have the group.
 func IsAbsent(err error) bool {
-	f, ok := errors.AsType[*cli.Failure](err)
+	f, ok := errors.AsType[*Failure](err)
 	return ok && f.Absent
 }
 
@@ -33,8 +32,10 @@ func (c *Client) Unanswered(silent error) error {
 	if silent != nil {
 		return noAnswer(silent)
 	}
-	return cli.Failed(fmt.Errorf("none of these processes has the group %q", c.group),
-		"correct the id, which is case-sensitive, or name more addresses; raftctl groups lists them")
+	f := InContext(Failed(fmt.Errorf("none of these processes has the group %q", c.group),
+		"correct the id, which is case-sensitive, or name more addresses; raftctl groups lists them"))
+	f.Reason = adminjson.CodeNoGroup
+	return f
 }
 
 // ForGroup returns a client for one group of the Hosts at these addresses.
@@ -76,7 +77,7 @@ func getJSONWithin[T any](
 		err = json.Unmarshal([]byte(oneLine.Replace(string(raw))), &answer)
 	}
 	if err != nil {
-		err = cli.Failed(fmt.Errorf("the answer of %s is not the status of a Host: %w", addr, err), CheckAddress)
+		err = Failed(fmt.Errorf("the answer of %s is not the status of a Host: %w", addr, err), CheckAddress)
 	}
 	return answer, err
 }
@@ -90,12 +91,12 @@ func (c *Client) askHost(ctx context.Context, addr string) (*Host, error) {
 	// Reject a process that is part of a cluster. It has only some of the groups, so a backup of it would be
 	// incomplete.
 	if isCluster(addr, &s) {
-		return nil, cli.Failed(fmt.Errorf("%s is a process of a cluster, and was not the first to answer",
+		return nil, Failed(fmt.Errorf("%s is a process of a cluster, and was not the first to answer",
 			addr), "name only addresses of that cluster, and repeat the command")
 	}
 	h := &Host{Process: s.Process, addr: addr}
 	if h.Groups == nil {
-		return nil, cli.Failed(fmt.Errorf("%s is not a process with many groups", addr),
+		return nil, Failed(fmt.Errorf("%s is not a process with many groups", addr),
 			"name the addresses of admin.HostHandler; for one group, use raftctl members")
 	}
 	for after := raft.GroupID(""); ; {
@@ -111,7 +112,7 @@ func (c *Client) askHost(ctx context.Context, addr string) (*Host, error) {
 			return h, nil
 		}
 		if p.Next <= after || len(p.Groups) == 0 || len(h.replicas) > maxHostGroups {
-			return nil, cli.Failed(fmt.Errorf("the list of the groups of %s does not end", addr),
+			return nil, Failed(fmt.Errorf("the list of the groups of %s does not end", addr),
 				"see that a proxy forwards the URL's query parameters")
 		}
 		after = p.Next
@@ -152,7 +153,7 @@ func (c *Client) ClientsOf(v *View, groups []raft.GroupID) (map[raft.GroupID]*Cl
 		}
 	}
 	if len(split) > 0 {
-		return nil, cli.Failed(fmt.Errorf("%s: the replicas belong to different groups of the same name",
+		return nil, Failed(fmt.Errorf("%s: the replicas belong to different groups of the same name",
 			verdicts.Some(split, len(split))),
 			"name only the processes with the right data, or leave the groups out with --except")
 	}
@@ -165,7 +166,7 @@ func (c *Client) ClientsOf(v *View, groups []raft.GroupID) (map[raft.GroupID]*Cl
 		}
 	}
 	if len(missing) > 0 {
-		return nil, cli.Failed(fmt.Errorf("no process that answers runs %s",
+		return nil, Failed(fmt.Errorf("no process that answers runs %s",
 			verdicts.Some(missing, len(missing))),
 			"have the program start them, name more addresses, or leave them out with --except")
 	}
@@ -181,8 +182,8 @@ func (v *View) Unheard() (names string, mayHide bool) {
 			fewest = n
 		}
 	}
-	missing := v.unasked()
-	names = cli.Join(missing, ", ")
+	missing := v.Unasked()
+	names = Join(missing, ", ")
 	// List the unreachable processes by address, because some of their IDs are unknown.
 	if len(v.Silent) > len(missing) {
 		names = strings.Join(slices.Sorted(maps.Keys(v.Silent)), ", ")

@@ -1,4 +1,4 @@
-package remote
+package report
 
 import (
 	"cmp"
@@ -11,21 +11,14 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/raft"
 )
-
-// report returns the result of raftctl members, which can also be encoded as JSON.
-func (v *View) report() fmt.Stringer {
-	if v.detailed {
-		return newGroupReport(v)
-	}
-	return newHostsReport(v)
-}
 
 // groupReport shows the members of one group.
 type groupReport struct {
 	At       time.Time         `json:"time"`
-	Answers  []*Status         `json:"answers"`
+	Answers  []*remote.Status  `json:"answers"`
 	Silent   map[string]string `json:"silent"`
 	Problems []string          `json:"problems"`
 	// Notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
@@ -33,12 +26,12 @@ type groupReport struct {
 	// Health is the group's health as the leader reports it, or nil if there is no such report.
 	Health *adminjson.Health `json:"health,omitempty"`
 
-	group *HostedGroup
+	group *remote.HostedGroup
 }
 
-func newGroupReport(v *View) *groupReport {
-	r := &groupReport{At: v.at, Answers: v.Answers(), Silent: v.Silent, Problems: v.problems()}
-	r.Notes = v.notes
+func newGroupReport(v *remote.View) *groupReport {
+	r := &groupReport{At: v.At, Answers: v.Answers(), Silent: v.Silent, Problems: remote.Examination{View: v}.Problems()}
+	r.Notes = v.Notes
 	if len(v.Groups) > 0 {
 		r.group = v.Groups[0]
 		if h := v.Best().Health; h != nil && h.Leads {
@@ -51,7 +44,7 @@ func newGroupReport(v *View) *groupReport {
 // String returns a table of the members, and what is wrong.
 func (r *groupReport) String() string {
 	var b strings.Builder
-	best := r.group.status
+	best := r.group.Status
 	fmt.Fprintf(&b, "group %s, leader %s, term %d", best.Group, cmp.Or(best.Leader, "none"),
 		best.Term)
 	if best.Version > 0 {
@@ -68,7 +61,7 @@ func (r *groupReport) String() string {
 	}
 	fmt.Fprintln(w, head)
 	for _, m := range best.Members {
-		fmt.Fprintln(w, strings.Join(append(r.row(&m), best.described(m.ID)...), "\t"))
+		fmt.Fprintln(w, strings.Join(append(r.row(&m), described(best, m.ID)...), "\t"))
 	}
 	w.Flush()
 	for _, line := range r.conclusion() {
@@ -78,7 +71,7 @@ func (r *groupReport) String() string {
 }
 
 func (r *groupReport) row(m *adminjson.Member) []string {
-	best, role := r.group.status, m.Role
+	best, role := r.group.Status, m.Role
 	if m.ID == best.Leader {
 		role = "leader"
 	}
@@ -86,15 +79,15 @@ func (r *groupReport) row(m *adminjson.Member) []string {
 	if m.Applied > 0 {
 		applied = fmt.Sprint(m.Applied)
 	}
-	if own := r.group.of(m.ID); own != nil {
-		s := own.status
+	if own := r.group.Of(m.ID); own != nil {
+		s := own.Status
 		if m.Role == "voter" {
 			role = s.Role
 		}
 		term, durable = fmt.Sprint(s.Term), max(durable, s.Log.Durable)
 		committed, applied = fmt.Sprint(s.Log.Committed), fmt.Sprint(s.Log.Applied)
 	}
-	role = roleOf(m, role)
+	role = remote.RoleOf(m, role)
 	if m.Witness {
 		applied = "-"
 	}
@@ -111,10 +104,10 @@ func (r *groupReport) row(m *adminjson.Member) []string {
 func (r *groupReport) conclusion() (lines []string) {
 	if h := r.Health; h != nil {
 		if unaware := h.OK && len(r.Problems) > 0; h.CanCommit && !unaware {
-			lines = append(lines, "the group commits, and "+spareText(h.Spare))
+			lines = append(lines, "the group commits, and "+remote.SpareText(h.Spare))
 		}
 	}
-	if w := r.group.status.WitnessLog; w != nil {
+	if w := r.group.Status.WitnessLog; w != nil {
 		limit := "at most " + health.Size(w.Limit)
 		if w.Limit == math.MaxInt64 {
 			limit = "without a limit"
@@ -123,18 +116,18 @@ func (r *groupReport) conclusion() (lines []string) {
 			health.Size(w.Bytes), limit))
 	}
 	for _, s := range r.Answers {
-		if text := s.describeData(); text != "" {
+		if text := describeData(s); text != "" {
 			lines = append(lines, fmt.Sprintf("data of %s: %s", s.ID, text))
 		}
 	}
 	backup := describeLastBackup(r.Answers)
 	lines = append(lines, backup...)
 	// Only the processes of a cluster have addresses of this form.
-	if len(backup) > 1 && strings.Contains(r.group.Best.host.addr, "/~") {
+	if len(backup) > 1 && strings.Contains(r.group.Best.Addr(), "/~") {
 		lines = append(lines, "the processes that the group has left may have those entries: raftctl members, without --group, warns if they don't")
 	}
 	for _, f := range r.group.Warnings {
-		if f.Kind != health.Unreported || r.group.of(f.Member) == nil {
+		if f.Kind != health.Unreported || r.group.Of(f.Member) == nil {
 			// Show all warnings, except "applied index unknown" for a member whose status raftctl has fetched directly.
 			lines = append(lines, "warning: "+f.String())
 		}
@@ -158,7 +151,7 @@ func (r *groupReport) conclusion() (lines []string) {
 }
 
 // described returns the version and labels of a member as table cells. It returns nil if no member has any.
-func (s *Status) described(id raft.PeerID) (cells []string) {
+func described(s *remote.Status, id raft.PeerID) (cells []string) {
 	for _, d := range s.Descriptions {
 		cells = []string{"-", "-"}
 		if d.ID != id {

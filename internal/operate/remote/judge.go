@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/health"
@@ -40,7 +39,7 @@ func (v *View) judge(wanted evidence) {
 		said := func(r *Replica) clusterhealth.Replica {
 			return clusterhealth.Replica{
 				On: r.host.ID, GroupRow: &r.GroupRow, Stranger: !slices.Contains(g.own, r),
-				Starting: r.status != nil && r.status.Starting,
+				Starting: r.Status != nil && r.Status.Starting,
 			}
 		}
 		all := clusterhealth.Group{Best: said(g.Best), Members: g.Members(), Absent: v.absent,
@@ -48,16 +47,16 @@ func (v *View) judge(wanted evidence) {
 		for _, r := range g.replicas {
 			all.Replicas = append(all.Replicas, said(r))
 		}
-		if v.detailed && g.Leader == "" {
+		if v.Detailed && g.Leader == "" {
 			all.First = []Finding{{Kind: health.NoLeader, Text: "nobody leads" + g.whyNoLeader()}}
 		}
 		all.First = append(all.First, v.mismatchedReplicas(g)...)
-		if v.detailed && len(g.status.CatchingUp) > 0 {
+		if v.Detailed && len(g.Status.CatchingUp) > 0 {
 			all.Last = []Finding{found("", health.Changing, "catching up before they become voters: %s",
-				cli.Join(g.status.CatchingUp, ", "))}
+				Join(g.Status.CatchingUp, ", "))}
 		}
 		g.State, g.Problems, g.Warnings = all.Judge()
-		if !v.detailed && !g.Leads() && len(g.Problems) == 0 {
+		if !v.Detailed && !g.Leads() && len(g.Problems) == 0 {
 			// No member reports a problem, but none answered as the leader, so the group's health can't be confirmed.
 			g.Problems = []Finding{found("", health.Unconfirmed, "no leader has answered: ask again")}
 			g.State = health.Worse(g.State, health.Unconfirmed)
@@ -68,15 +67,15 @@ func (v *View) judge(wanted evidence) {
 // mismatchedReplicas reports replicas that belong to a different group, and rival leaders. Without detailed statuses,
 // any second leader is reported, because it might lead a separate group of the same name.
 func (v *View) mismatchedReplicas(g *HostedGroup) (list []Finding) {
-	if v.detailed {
+	if v.Detailed {
 		list = g.competingLeaders()
 	}
 	for _, r := range g.replicas {
 		switch stranger := !slices.Contains(g.own, r); {
-		case v.detailed && stranger:
+		case v.Detailed && stranger:
 			list = append(list, found(r.host.ID, health.Mismatched,
 				"belongs to another group than %s, and is left out of the table", g.host.ID))
-		case !v.detailed && (stranger || (r.Leads() && r != g.Best)):
+		case !v.Detailed && (stranger || (r.Leads() && r != g.Best)):
 			list = append(list, found(r.host.ID, health.Mismatched, "does not follow the same leader as "+
 				"%s: if that lasts, there are two groups of this name; stop one side", g.host.ID))
 		}
@@ -88,7 +87,7 @@ func (v *View) mismatchedReplicas(g *HostedGroup) (list []Finding) {
 // because it shows when the leader last heard from each member.
 func (v *View) absent(id raft.PeerID) Finding {
 	switch {
-	case v.detailed:
+	case v.Detailed:
 		return Finding{}
 	case v.asked(id):
 		return found(id, clusterhealth.KindMissing, "is a member, but does not have the group: "+
@@ -98,22 +97,22 @@ func (v *View) absent(id raft.PeerID) Finding {
 		"has not answered: see that it runs, and name its address")
 }
 
-// whyNoLeader explains why the group has no leader, based on which voters have answered. g.status must not be nil.
+// whyNoLeader explains why the group has no leader, based on which voters have answered. g.Status must not be nil.
 func (g *HostedGroup) whyNoLeader() string {
 	var count health.Headcount
 	var silent, mayLead, empty, lostLog []raft.PeerID
-	for _, m := range g.status.Members {
+	for _, m := range g.Status.Members {
 		if m.Role != "voter" {
 			continue
 		}
 		if m.Witness {
 			m.Priority = raft.Witness
 		}
-		r := g.of(m.ID)
+		r := g.Of(m.ID)
 		count.Add(m.Priority, r != nil)
 		if r == nil {
 			silent = append(silent, m.ID)
-		} else if !m.Witness && r.status != nil && r.status.Log.Last == 0 {
+		} else if !m.Witness && r.Status != nil && r.Status.Log.Last == 0 {
 			empty = append(empty, m.ID)
 		}
 		if r != nil && r.seemsEmptied() {
@@ -124,19 +123,19 @@ func (g *HostedGroup) whyNoLeader() string {
 		}
 	}
 	switch {
-	case len(g.status.Members) == 0:
+	case len(g.Status.Members) == 0:
 		return ": no machine that answers is a member of a group"
 	case count.Up < count.Needed():
 		return fmt.Sprintf(": %d of %d voters answer, and %d are needed. Start %s, or ask them with "+
-			"--addr", count.Up, count.Voters, count.Needed(), cli.Join(silent, ", "))
+			"--addr", count.Up, count.Voters, count.Needed(), Join(silent, ", "))
 	case len(empty) == count.Voters-1 && g.witnessHasLog():
 		return fmt.Sprintf(": %s are empty, and the witness has no state. Start one of them on its "+
 			"old data, or restore a backup as a new group. That loses the writes since the backup, so first stop all members, "+
 			"and try raftctl dir recover NEW-DIR WITNESS-DIR --backup FILE --voter ID=HOST:PORT, which keeps them",
-			cli.Join(empty, ", "))
+			Join(empty, ", "))
 	case count.MayLead == 0:
 		return fmt.Sprintf(": every voter that answers has the priority NeverLeader. Start %s, or ask "+
-			"with --addr", cli.Join(mayLead, " or "))
+			"with --addr", Join(mayLead, " or "))
 	}
 	why := fmt.Sprintf(", although %d of %d voters answer: they may be electing a leader, or not "+
 		"reach each other", count.Up, count.Voters)
@@ -144,9 +143,9 @@ func (g *HostedGroup) whyNoLeader() string {
 		return why
 	}
 	why += fmt.Sprintf(". But no election can succeed, because these voters have lost their logs, and have no vote: %s. ",
-		cli.Join(lostLog, ", "))
+		Join(lostLog, ", "))
 	if count.Voters-len(lostLog) >= count.Needed() {
-		return why + fmt.Sprintf("Start %s, or ask with --addr", cli.Join(silent, ", "))
+		return why + fmt.Sprintf("Start %s, or ask with --addr", Join(silent, ", "))
 	}
 	return why + "Start them on their old data. If that is gone, the quorum is lost: see raftctl dir recover --help"
 }
@@ -154,7 +153,7 @@ func (g *HostedGroup) whyNoLeader() string {
 // seemsEmptied reports whether a voter has at most the entry with the initial peers. It is also true for a voter that has
 // received entries again, but still acts as a learner.
 func (r *Replica) seemsEmptied() bool {
-	s := r.status
+	s := r.Status
 	return s != nil && (s.Log.Last <= 1 || (s.Role == "learner" && s.MemberWith(s.ID).Role == "voter"))
 }
 
@@ -168,9 +167,9 @@ func (g *HostedGroup) reportsLostLog() bool {
 
 // witnessHasLog reports whether the group's voting witness has answered, and has a non-empty log.
 func (g *HostedGroup) witnessHasLog() bool {
-	for _, m := range g.status.Members {
-		if r := g.of(m.ID); m.Witness && m.Role == "voter" && r != nil && r.status != nil {
-			return r.status.Log.Last > 0
+	for _, m := range g.Status.Members {
+		if r := g.Of(m.ID); m.Witness && m.Role == "voter" && r != nil && r.Status != nil {
+			return r.Status.Log.Last > 0
 		}
 	}
 	return false
@@ -179,16 +178,16 @@ func (g *HostedGroup) witnessHasLog() bool {
 // doubt returns a problem if a member can't be confirmed as working, because it has not applied enough entries or the
 // leader has not heard from it recently. Otherwise it returns the zero value.
 func (v *View) doubt(g *HostedGroup, id raft.PeerID, wanted evidence) Finding {
-	switch r := g.of(id); {
+	switch r := g.Of(id); {
 	// Use the applied index from the member's status, because the leader does not always know it.
 	case r != nil && r.Applied < wanted.applied[g.Group]:
 		return found(id, health.Unconfirmed, "has applied %d of %d entries: wait until it has caught up",
 			r.Applied, g.committed())
-	case r == nil && v.detailed && !slices.Contains(g.Unconfirmed, id):
+	case r == nil && v.Detailed && !slices.Contains(g.Unconfirmed, id):
 		// Check when the leader last heard from the member. If the member has only just stopped, the leader will not
 		// report it as down for several seconds.
-		ago, err := time.ParseDuration(g.status.MemberWith(id).LastHeard)
-		if err == nil && v.at.Add(-ago).Before(wanted.since) {
+		ago, err := time.ParseDuration(g.Status.MemberWith(id).LastHeard)
+		if err == nil && v.At.Add(-ago).Before(wanted.since) {
 			return found(id, health.Unconfirmed, "not heard by the leader for %v: see that it runs, and "+
 				"name its address, too", ago)
 		}
@@ -215,7 +214,7 @@ func (v *View) problems() []string {
 		return nil // no process has answered, and the caller reports that as an error
 	}
 	lines := []string{}
-	if v.detailed {
+	if v.Detailed {
 		for _, f := range v.Groups[0].Problems {
 			lines = append(lines, f.String())
 		}
@@ -227,10 +226,11 @@ func (v *View) problems() []string {
 			lines = append(lines, fmt.Sprintf("%s: the process has failed: %s", h.ID, h.Fault))
 		}
 	}
-	return append(lines, v.tally(func(g *HostedGroup) []Finding { return g.Problems })...)
+	return append(lines, v.Tally(func(g *HostedGroup) []Finding { return g.Problems })...)
 }
 
-func (v *View) tally(findings func(*HostedGroup) []Finding) (lines []string) {
+// Tally returns one line for each of the findings that the function selects. Groups that have the same finding share a line.
+func (v *View) Tally(findings func(*HostedGroup) []Finding) (lines []string) {
 	var t health.Tally
 	for _, g := range v.Groups {
 		for _, f := range findings(g) {
@@ -243,9 +243,9 @@ func (v *View) tally(findings func(*HostedGroup) []Finding) (lines []string) {
 	return lines
 }
 
-// weakest returns how many voter failures the most fragile group can tolerate, and a sentence that tells the user so.
+// Weakest returns how many voter failures the most fragile group can tolerate, and a sentence that tells the user so.
 // The sentence is empty if no leader has answered.
-func (v *View) weakest() (spare int, sentence string) {
+func (v *View) Weakest() (spare int, sentence string) {
 	var groups []raft.GroupID
 	for _, g := range v.Groups {
 		if g.Leads() && (groups == nil || *g.Spare < spare) {
@@ -255,10 +255,10 @@ func (v *View) weakest() (spare int, sentence string) {
 			groups = append(groups, g.Group)
 		}
 	}
-	switch text := spareText(spare); {
+	switch text := SpareText(spare); {
 	case len(groups) == 0:
 		return 0, ""
-	case v.detailed:
+	case v.Detailed:
 		return spare, "the group " + text
 	case len(groups) == len(v.Groups):
 		return spare, "Each group " + text
@@ -269,7 +269,8 @@ func (v *View) weakest() (spare int, sentence string) {
 	}
 }
 
-func spareText(spare int) string {
+// SpareText says how many voters a group can lose. The text continues a subject such as "the group".
+func SpareText(spare int) string {
 	switch spare {
 	case 0:
 		return "has no voter to spare: stopping one may stop the group"
@@ -283,18 +284,18 @@ func spareText(spare int) string {
 // voter failures.
 func (v *View) check(spare uint) error {
 	problems, details := len(v.problems()), "see the output"
-	if !v.detailed {
+	if !v.Detailed {
 		details += "; raftctl groups --problems lists the groups"
 	}
-	switch least, sentence := v.weakest(); {
+	switch least, sentence := v.Weakest(); {
 	case problems > 0:
-		return cli.Failed(fmt.Errorf("problems found: %d", problems), details)
+		return Failed(fmt.Errorf("problems found: %d", problems), details)
 	case len(v.Groups) == 0:
 	case sentence == "":
-		return cli.Failed(errors.New("the leader was not asked, and only it knows how the others are"),
+		return Failed(errors.New("the leader was not asked, and only it knows how the others are"),
 			"name its address, too")
 	case uint(max(least, 0)) < spare:
-		return cli.Failed(errors.New(sentence), "add voters that may lead")
+		return Failed(errors.New(sentence), "add voters that may lead")
 	}
 	return nil
 }

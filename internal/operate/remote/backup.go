@@ -1,4 +1,4 @@
-package backup
+package remote
 
 import (
 	"bufio"
@@ -13,18 +13,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
-// This file downloads a group's backup, and remembers which members have failed to give one. offer.go finds the
+// This file downloads a group's backup, and remembers which members have failed to give one. backup_offer.go finds the
 // member to download from.
 
-// backupRun holds what the downloads of one command have learned about the processes.
-type backupRun struct {
+// BackupRun holds what the downloads of one command have learned about the processes.
+type BackupRun struct {
 	stale, diverged bool
 
 	mu sync.Mutex
@@ -33,37 +31,40 @@ type backupRun struct {
 	passedOver map[string]error
 }
 
-func newBackupRun(flags backupFlags) *backupRun {
-	return &backupRun{stale: flags.stale, diverged: flags.diverged, passedOver: map[string]error{}}
+// NewBackupRun returns a run whose backups have the given parameters of POST /backup.
+func NewBackupRun(stale, diverged bool) *BackupRun {
+	return &BackupRun{stale: stale, diverged: diverged, passedOver: map[string]error{}}
 }
 
-func (r *backupRun) passOver(addr string, reason error) {
+// Warnings returns a line for each member that has failed. Call it after the last download.
+func (r *BackupRun) Warnings() (lines []string) {
+	for _, addr := range slices.Sorted(maps.Keys(r.passedOver)) {
+		if reason := r.passedOver[addr]; reason != nil {
+			lines = append(lines, fmt.Sprintf("another member was used in place of %s: %v", addr, reason))
+		}
+	}
+	return lines
+}
+
+// PassOver records that an address has failed or was too slow. reason is nil if no warning is needed.
+func (r *BackupRun) PassOver(addr string, reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.passedOver[addr] = cmp.Or(r.passedOver[addr], reason)
 }
 
-// warn names the members that have failed. Call it after the last download.
-func (r *backupRun) warn(w io.Writer) {
-	for _, addr := range slices.Sorted(maps.Keys(r.passedOver)) {
-		if reason := r.passedOver[addr]; reason != nil {
-			fmt.Fprintf(w, "warning: another member was used in place of %s: %s\n", cli.Printable(addr), cli.Printable(reason.Error()))
-		}
-	}
-}
-
-// sourcesOf returns a source for each group.
-func (r *backupRun) sourcesOf(groups []raft.GroupID, canRewind bool) map[raft.GroupID]*backupSource {
-	all := map[raft.GroupID]*backupSource{}
+// SourcesOf returns a source for each group.
+func (r *BackupRun) SourcesOf(groups []raft.GroupID, canRewind bool) map[raft.GroupID]*BackupSource {
+	all := map[raft.GroupID]*BackupSource{}
 	for _, g := range groups {
-		all[g] = &backupSource{run: r, canRewind: canRewind}
+		all[g] = &BackupSource{run: r, canRewind: canRewind}
 	}
 	return all
 }
 
-// backupSource gets one group's backup from any of its members.
-type backupSource struct {
-	run *backupRun
+// BackupSource gets one group's backup from any of its members.
+type BackupSource struct {
+	run *BackupRun
 	// canRewind is true if the caller can discard a part of a backup, which it can't do in a pipe.
 	canRewind bool
 
@@ -78,9 +79,9 @@ type backupSource struct {
 	firstBreak error
 }
 
-// dropSender reports whether another member should be tried after a download has failed with the given error. The caller
-// then discards what was written, and calls download again.
-func (s *backupSource) dropSender(ctx context.Context, cause error) bool {
+// DropSender reports whether another member should be tried after a download has failed with the given error. The caller
+// then discards what was written, and calls Download again.
+func (s *BackupSource) DropSender(ctx context.Context, cause error) bool {
 	s.run.mu.Lock()
 	defer s.run.mu.Unlock()
 	if s.sender == "" || ctx.Err() != nil {
@@ -91,11 +92,14 @@ func (s *backupSource) dropSender(ctx context.Context, cause error) bool {
 	return true
 }
 
+// IsStale reports whether the backup needs no leader.
+func (s *BackupSource) IsStale() bool { return s.run.stale }
+
 // candidates returns a client for each of c's addresses that may still be asked, in the order in which to ask them.
-func (s *backupSource) candidates(c *remote.Client) []*remote.Client {
+func (s *BackupSource) candidates(c *Client) []*Client {
 	s.run.mu.Lock()
 	defer s.run.mu.Unlock()
-	var first, last []*remote.Client
+	var first, last []*Client
 	for _, addr := range c.Addrs() {
 		one := c.At(addr)
 		switch _, hasFailed := s.run.passedOver[addr]; {
@@ -110,14 +114,14 @@ func (s *backupSource) candidates(c *remote.Client) []*remote.Client {
 }
 
 // unnamedCandidates is like candidates, for the members whose addresses c does not have.
-func (s *backupSource) unnamedCandidates(ctx context.Context, c *remote.Client) []*remote.Client {
+func (s *BackupSource) unnamedCandidates(ctx context.Context, c *Client) []*Client {
 	// The search changes its client, so it gets a copy.
 	return s.candidates(c.At(c.Addrs()...).Others(ctx))
 }
 
-// download copies a backup from one of c's members to w, and verifies it on the way.
-func (s *backupSource) download(ctx context.Context, c *remote.Client, w io.Writer) error {
-	r := remote.Request{Path: "/backup", Parameters: url.Values{}, Harmless: true}
+// Download copies a backup from one of c's members to w, and verifies it on the way.
+func (s *BackupSource) Download(ctx context.Context, c *Client, w io.Writer) error {
+	r := Request{Path: "/backup", Parameters: url.Values{}, Harmless: true}
 	if s.run.stale {
 		r.Parameters.Set("stale", "true")
 	}
@@ -158,7 +162,7 @@ func (s *backupSource) download(ctx context.Context, c *remote.Client, w io.Writ
 	}
 	err = fmt.Errorf("the backup did not arrive intact from %s: %w", o.addr, err)
 	if !s.canRewind {
-		return cli.Failed(err, "repeat the command with a file in place of the pipe, so that it can start over with another member")
+		return Failed(err, "repeat the command with a file in place of the pipe, so that it can start over with another member")
 	}
 	return r.Unconfirmed(err)
 }
@@ -177,28 +181,34 @@ func (w watchedReader) Read(p []byte) (int, error) {
 	return w.r.Read(p)
 }
 
-// downloadGroup writes the backup of a single group to w.
-func (t *taker) downloadGroup(ctx context.Context, run *backupRun, w io.Writer) error {
-	var received cli.Meter
-	defer t.output.ShowProgress(ctx, received.Line("received"))()
-	file, isFile := w.(backupfile.File)
-	source := &backupSource{run: run, canRewind: isFile}
+// DownloadGroup writes the backup of a single group to w. If a download breaks off, it calls restart to discard what was
+// written, and asks another member. restart is nil if w can't be emptied.
+func (r *BackupRun) DownloadGroup(ctx context.Context, c *Client, w io.Writer, restart func() error) error {
+	source := &BackupSource{run: r, canRewind: restart != nil}
 	for {
-		err := source.download(ctx, t.client, io.MultiWriter(w, &received))
-		if _, isRemote := errors.AsType[*cli.Failure](err); !isRemote || !source.dropSender(ctx, err) {
+		err := source.Download(ctx, c, w)
+		if _, isRemote := errors.AsType[*Failure](err); !isRemote || !source.DropSender(ctx, err) {
 			return err
 		}
-		received.Store(0)
-		if err := rewind(file); err != nil {
+		if err := restart(); err != nil {
 			return err
 		}
 	}
 }
 
-// rewind empties a file that is being written.
-func rewind(f backupfile.File) error {
+// Rewind empties a file that is being written.
+func Rewind(f backupfile.File) error {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
 	return f.Truncate(0)
+}
+
+// renameToName rewrites a downloaded backup so that it has the group's user-visible name in place of the group's ID.
+// Only groups that package cluster manages have such names; other backups are returned unchanged.
+func renameToName(c *Client, b *backupfile.Backup) (io.Reader, error) {
+	if c.GroupName() == "" || string(b.Group) != c.Group() {
+		return b, nil
+	}
+	return store.RenameExport(b, b.Cluster, c.GroupName())
 }

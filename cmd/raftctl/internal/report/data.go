@@ -1,4 +1,4 @@
-package remote
+package report
 
 import (
 	"cmp"
@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/remote"
 )
 
 // describeData returns where a member keeps its state, and how far back a recovery from it can go. It returns "" if the
 // member reports neither.
-func (s *Status) describeData() string {
+func describeData(s *remote.Status) string {
 	var parts []string
 	if store := s.Store; store != nil {
 		text := health.Size(store.Bytes) + " on disk"
@@ -35,21 +36,23 @@ func (s *Status) describeData() string {
 // nothing if no member reports its reach, or none knows of a backup.
 //
 // A warning follows if none reaches back, unless none is meant to have an archive.
-func describeLastBackup(members []*Status) []string {
+func describeLastBackup(members []*remote.Status) []string {
 	var last time.Time
 	for _, s := range members {
 		if s.LastBackup.After(last) {
 			last = s.LastBackup
 		}
 	}
-	hasArchive := func(s *Status) bool { return !s.ArchiveSince.IsZero() }
-	reportsReach := func(s *Status) bool { return hasArchive(s) || !s.EarliestState.IsZero() || !s.EarliestEntry.IsZero() }
+	hasArchive := func(s *remote.Status) bool { return !s.ArchiveSince.IsZero() }
+	reportsReach := func(s *remote.Status) bool {
+		return hasArchive(s) || !s.EarliestState.IsZero() || !s.EarliestEntry.IsZero()
+	}
 	if last.IsZero() || !slices.ContainsFunc(members, reportsReach) {
 		return nil
 	}
 	var ids []string
 	for _, s := range members {
-		if s.reachesBackTo(last) {
+		if reachesBackTo(s, last) {
 			ids = append(ids, string(s.ID))
 		}
 	}
@@ -63,7 +66,7 @@ func describeLastBackup(members []*Status) []string {
 }
 
 // reachesBackTo reports whether the member can recover every moment after a backup of the given time.
-func (s *Status) reachesBackTo(backup time.Time) bool {
+func reachesBackTo(s *remote.Status, backup time.Time) bool {
 	// An empty member has at most the entry with the initial peers. It lacks none of its own entries, but all of the group's.
 	if s.Log.First == 1 && s.Log.Last <= 1 {
 		return false

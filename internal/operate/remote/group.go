@@ -55,8 +55,8 @@ func (a Identity) Differs(b Identity) bool {
 }
 
 func (r *Replica) identity() Identity {
-	if r.status != nil {
-		return Identity{r.Group, r.Life, r.status.Origin}
+	if r.Status != nil {
+		return Identity{r.Group, r.Life, r.Status.Origin}
 	}
 	return Identity{Name: r.Group, Life: r.Life}
 }
@@ -67,16 +67,16 @@ func knowsMore(a, b *Replica) int { return clusterhealth.KnowsMore(&a.GroupRow, 
 
 // committed returns the highest index that the replica's answer shows to be committed.
 func (r *Replica) committed() raft.Index {
-	if r.status != nil {
-		return r.status.Log.Committed
+	if r.Status != nil {
+		return r.Status.Log.Committed
 	}
 	return r.Applied
 }
 
-// of returns the member's own report, or nil if it has not answered or is still starting.
-func (g *HostedGroup) of(id raft.PeerID) *Replica {
+// Of returns the member's own report, or nil if it has not answered or is still starting.
+func (g *HostedGroup) Of(id raft.PeerID) *Replica {
 	for _, r := range g.own {
-		if r.host.ID == id && (r.status == nil || !r.status.Starting) {
+		if r.host.ID == id && (r.Status == nil || !r.Status.Starting) {
 			return r
 		}
 	}

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 )
 
 // BootstrapTime is the default --timeout of raftctl bootstrap. The request to bootstrap expires when the command stops
@@ -30,7 +28,7 @@ func (c *Client) awaitStarts(ctx context.Context) {
 				if s != nil && len(s.Members) > 0 {
 					cancel() // The group exists, so the other processes don't matter.
 				}
-				refusal, _ := errors.AsType[*cli.Failure](err)
+				refusal, _ := errors.AsType[*Failure](err)
 				network, _ := errors.AsType[*net.OpError](err)
 				isClosed := network != nil && network.Op == "dial"
 				if (!isClosed && !IsStarting(s, refusal)) || !Sleep(ctx, ConfirmPause) {
@@ -62,14 +60,14 @@ func (c *Client) Bootstrap(ctx context.Context) (_ *Status, existed bool, _ erro
 	}
 	for _, s := range v.Answers() {
 		if !s.Seeking {
-			return nil, false, cli.Failed(fmt.Errorf("%s does not wait for a group to be bootstrapped: it is starting, "+
+			return nil, false, Failed(fmt.Errorf("%s does not wait for a group to be bootstrapped: it is starting, "+
 				"has heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members. A program without "+
 				"the autopilot needs no raftctl bootstrap: start one voter once with Options.Bootstrap set to "+
 				"BootstrapIfEmpty, or make the members from a backup with raftctl dir import")
 		}
 	}
 	if silent := slices.Sorted(maps.Keys(v.Silent)); len(silent) > 0 {
-		return nil, false, cli.Failed(fmt.Errorf("no answer from %s, which may have a group: %s", silent[0],
+		return nil, false, Failed(fmt.Errorf("no answer from %s, which may have a group: %s", silent[0],
 			v.Silent[silent[0]]), "start it; if you know that it has no data, leave its address out")
 	}
 	s, raw, err := Call(ctx, c, Request{Path: "/bootstrap"},

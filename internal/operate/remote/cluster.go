@@ -11,9 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
@@ -79,7 +76,7 @@ func (c *Client) NeedCluster(ctx context.Context) (*ClusterClient, error) {
 	case silent != nil:
 		return nil, noAnswer(silent)
 	case found == nil:
-		return nil, cli.Failed(errors.New("this command is for a cluster, and the address is that of a "+
+		return nil, Failed(errors.New("this command is for a cluster, and the address is that of a "+
 			"member or a Host"), "name an address of admin.ClusterHandler")
 	default:
 		return found, nil
@@ -175,7 +172,7 @@ func (c *ClusterClient) ReplicasOf(g adminjson.ClusterGroup) *Client {
 
 func askCluster[T any](ctx context.Context, c *ClusterClient, path string) (T, error) {
 	answer, err := getJSONWithin[T](ctx, lookTime, c.Client, c.addrs[0], path)
-	if _, known := errors.AsType[*cli.Failure](err); err != nil && !known {
+	if _, known := errors.AsType[*Failure](err); err != nil && !known {
 		err = noAnswer(err)
 	}
 	return answer, err
@@ -209,7 +206,7 @@ func (c *ClusterClient) Groups(
 			return all, nil
 		}
 		if p.Next <= filter.Get("after") || len(p.Groups) == 0 || all.Total > maxHostGroups {
-			return all, cli.Failed(errors.New("the list of the groups does not end"),
+			return all, Failed(errors.New("the list of the groups does not end"),
 				"see that a proxy forwards the URL's query parameters")
 		}
 		filter.Set("after", p.Next)
@@ -232,21 +229,9 @@ func (c *ClusterClient) Create(ctx context.Context, name string) (adminjson.Clus
 	return g, err
 }
 
-// ResolvesGroup is the cobra annotation for commands that look up their group themselves. For other commands,
-// the --group flag is resolved before they run.
-const ResolvesGroup = "resolves-group"
-
-// Prepare sets up the client before cmd runs, and resolves --group unless cmd does so itself.
-func (c *Client) Prepare(cmd *cobra.Command) error {
-	if err := c.connect(); err != nil || cmd.Annotations[ResolvesGroup] != "" {
-		return err
-	}
-	return c.resolveGroup(cmd.Context())
-}
-
-// resolveGroup looks up the name given with --group in the cluster, and points the client at that group's replicas. It
+// ResolveGroup looks up the name of the selected group in the cluster, and points the client at that group's replicas. It
 // does nothing if the addresses don't belong to a cluster.
-func (c *Client) resolveGroup(ctx context.Context) error {
+func (c *Client) ResolveGroup(ctx context.Context) error {
 	if c.group == "" {
 		return nil
 	}
@@ -291,7 +276,7 @@ func (c *Client) ClusterLife(ctx context.Context) (uint64, error) {
 	life, err := strconv.ParseUint(v.Best().Life, 16, 64)
 	for _, s := range v.Answers() {
 		if err != nil || (s.Life != "" && s.Life != v.Best().Life) {
-			return 0, cli.Failed(errors.New("the processes don't all belong to one bootstrapped cluster"),
+			return 0, Failed(errors.New("the processes don't all belong to one bootstrapped cluster"),
 				"see raftctl members")
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -20,31 +20,41 @@ import (
 // members, and the leader reports which are really down.
 func (c *Client) findOthers(ctx context.Context, v *View) {
 	tried := map[raft.PeerID]bool{}
+	// Begin with the remembered members, because a given address may belong to a removed member, which knows only former ones.
+	if c.memory != nil {
+		c.guide = c.memory.load()
+		c.askAdvertised(ctx, v, tried)
+	}
 	// Repeat the search a few times, because a newly found member, such as the leader, may know of further members.
 	for range 3 {
 		if len(v.Hosts) > 0 {
 			v.merge()
 			c.guide = v.Groups[0].Best
 		}
-		if c.guide == nil {
+		if !c.askAdvertised(ctx, v, tried) {
 			return
-		}
-		finder, ids := c.finder(v, tried)
-		if len(ids) == 0 {
-			return
-		}
-		more, _ := finder.askAll(ctx, finder.askMember)
-		for addr, why := range more.Silent {
-			v.note("%s does not answer at %s: %s", ids[addr], addr, why)
-		}
-		for _, h := range more.Hosts {
-			if h.ID != ids[h.addr] || h.replicas[0].inOtherGroup(c.guide) {
-				v.note("%s was not asked: %s belongs to another member or group", ids[h.addr], h.addr)
-				continue
-			}
-			h.found, v.Hosts = true, append(v.Hosts, h)
 		}
 	}
+}
+
+// askAdvertised queries the members of c.guide that were not tried yet, and reports whether there were any.
+func (c *Client) askAdvertised(ctx context.Context, v *View, tried map[raft.PeerID]bool) bool {
+	if c.guide == nil {
+		return false
+	}
+	finder, ids := c.finder(v, tried)
+	more, _ := finder.askAll(ctx, finder.askMember)
+	for addr, why := range more.Silent {
+		v.note("%s does not answer at %s: %s", ids[addr], addr, why)
+	}
+	for _, h := range more.Hosts {
+		if h.ID != ids[h.addr] || h.replicas[0].inOtherGroup(c.guide) {
+			v.note("%s was not asked: %s belongs to another member or group", ids[h.addr], h.addr)
+			continue
+		}
+		h.found, v.Hosts = true, append(v.Hosts, h)
+	}
+	return len(ids) > 0
 }
 
 // finder returns a client for the known members that have not been contacted yet, and a map from their URLs to their
@@ -64,16 +74,15 @@ func (c *Client) finder(v *View, tried map[raft.PeerID]bool) (*Client, map[strin
 		}
 		return finder, ids
 	}
-	for _, d := range guide.status.Descriptions {
-		addr := strings.TrimRight(d.Labels[admin.URLLabel], "/")
-		m := guide.status.MemberWith(d.ID)
+	for _, d := range guide.Status.Descriptions {
+		addr := strings.TrimRight(d.Labels[adminjson.URLLabel], "/")
+		m := guide.Status.MemberWith(d.ID)
 		if addr == "" || m.ID == "" || tried[d.ID] || v.asked(d.ID) || slices.Contains(c.addrs, addr) {
 			continue
 		}
 		tried[d.ID] = true
-		secret := c.header != "" || guide.host.user != nil
-		if err := mayFollow(guide.host.addr, addr, m.Addr, secret); err != nil {
-			v.note("%s was not asked, because its label %s %v: name its address", d.ID, admin.URLLabel, err)
+		if err := mayFollow(guide.host.addr, addr, m.Addr, c.sendsSecret(guide.host.user)); err != nil {
+			v.note("%s was not asked, because its label %s %v: name its address", d.ID, adminjson.URLLabel, err)
 			continue
 		}
 		finder.addrs = append(finder.addrs, addr)
@@ -114,7 +123,7 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 // ignoreStaleAddrs stops reporting unreachable addresses as problems once every member has answered, at least one of
 // them at a URL that the user did not give. The unreachable addresses are then merely outdated.
 func (v *View) ignoreStaleAddrs() {
-	if len(v.unasked()) > 0 || !slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.found }) {
+	if len(v.Unasked()) > 0 || !slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.found }) {
 		return
 	}
 	for addr := range v.Silent {
@@ -124,8 +133,8 @@ func (v *View) ignoreStaleAddrs() {
 }
 
 func (v *View) note(format string, args ...any) {
-	v.notes = append(v.notes, fmt.Sprintf(format, args...))
-	slices.Sort(v.notes)
+	v.Notes = append(v.Notes, fmt.Sprintf(format, args...))
+	slices.Sort(v.Notes)
 }
 
 // Others returns a client for any reachable members whose addresses the user did not give.
@@ -174,9 +183,9 @@ func (c *Client) WithVotersOf(ctx context.Context, cluster *ClusterClient) *Clie
 		return all
 	}
 	for _, d := range s.Descriptions {
-		addr, m := strings.TrimRight(d.Labels[admin.URLLabel], "/"), s.MemberWith(d.ID)
+		addr, m := strings.TrimRight(d.Labels[adminjson.URLLabel], "/"), s.MemberWith(d.ID)
 		isNew := d.ID != s.ID && !slices.Contains(all.addrs, addr)
-		if isNew && m.Role == "voter" && mayFollow(from, addr, m.Addr, c.header != "" || c.users[from] != nil) == nil {
+		if isNew && m.Role == "voter" && mayFollow(from, addr, m.Addr, c.sendsSecret(c.users[from])) == nil {
 			all.addrs, all.users[addr] = append(all.addrs, addr), c.users[from]
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -20,16 +19,16 @@ import (
 // View combines the responses of all processes that raftctl has queried. When raftctl examines a single group, each
 // member is represented as a process that runs only that group.
 type View struct {
-	at time.Time
-	// detailed is true if raftctl has queried a single group, and has each replica's full status rather than a summary.
-	detailed bool
+	At time.Time
+	// Detailed is true if raftctl has queried a single group, and has each replica's full status rather than a summary.
+	Detailed bool
 	Hosts    []*Host
 	// Silent maps each address that did not answer to its error message.
 	Silent map[string]string
 	// Refusals has the errors of the silent addresses at which a server runs, for instance one that wants a password.
 	Refusals []error
-	// notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
-	notes  []string
+	// Notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
+	Notes  []string
 	Groups []*HostedGroup // sorted by ID
 }
 
@@ -55,9 +54,12 @@ func (h *Host) Rows() (all []adminjson.GroupRow) {
 type Replica struct {
 	adminjson.GroupRow
 	host *Host
-	// status is the replica's full status. It is nil unless raftctl has queried a single group.
-	status *Status
+	// Status is the replica's full status. It is nil unless raftctl has queried a single group.
+	Status *Status `json:"-"`
 }
+
+// Addr returns the URL at which the replica's process was asked.
+func (r *Replica) Addr() string { return r.host.addr }
 
 // Leads reports whether the replica has answered as the leader.
 func (r *Replica) Leads() bool { return r.Spare != nil }
@@ -70,7 +72,7 @@ func (r *Replica) Members() []raft.PeerID { return slices.Concat(r.Voters, r.Lea
 func (c *Client) askAll(
 	ctx context.Context, ask func(ctx context.Context, addr string) (*Host, error),
 ) (v *View, silent error) {
-	v = &View{at: time.Now(), Silent: map[string]string{}}
+	v = &View{At: time.Now(), Silent: map[string]string{}}
 	hosts, errs := make([]*Host, len(c.addrs)), make([]error, len(c.addrs))
 	var asked sync.WaitGroup
 	for i, addr := range c.addrs {
@@ -93,7 +95,7 @@ func (c *Client) askAll(
 
 // isRefusal reports whether err proves that a server runs, although raftctl can't get a status from it.
 func isRefusal(err error) bool {
-	_, answered := errors.AsType[*cli.Failure](err)
+	_, answered := errors.AsType[*Failure](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	return answered || untrusted || errors.Is(err, http.ErrSchemeMismatch)
 }
@@ -102,13 +104,17 @@ func isRefusal(err error) bool {
 // URLs that the other members advertise. It fails if no member answers.
 func (c *Client) Look(ctx context.Context) (*View, error) {
 	v, silent := c.askAll(ctx, c.askMember)
-	v.detailed = true
+	v.Detailed = true
 	c.findOthers(ctx, v)
 	if len(v.Hosts) == 0 {
 		return v, c.Unanswered(silent)
 	}
 	v.merge()
 	v.ignoreStaleAddrs()
+	if c.memory != nil {
+		v.dropOutsiders()
+		c.memory.store(v.Groups[0].Best)
+	}
 	return v, nil
 }
 
@@ -136,7 +142,7 @@ func (c *Client) LookAtHosts(ctx context.Context) (*View, error) {
 	}
 	var err error
 	if v.Hosts, err = oneCluster(v.Hosts); err != nil {
-		return v, cli.Failed(err, "name only the processes of one cluster")
+		return v, Failed(err, "name only the processes of one cluster")
 	}
 	v.merge()
 	return v, nil
@@ -148,7 +154,7 @@ func (v *View) merge() {
 	for _, h := range v.Hosts {
 		for _, r := range h.replicas {
 			id := r.Group
-			if v.detailed {
+			if v.Detailed {
 				// All responses should be for the same group. Keep them together, so that a wrong group ID is detected.
 				id = ""
 			}
@@ -198,20 +204,20 @@ func (c *Client) surveyFrom(ctx context.Context, v *View, err error) (*View, err
 // Answers returns the status of each member that has answered. v must come from querying a single group.
 func (v *View) Answers() (all []*Status) {
 	for _, h := range v.Hosts {
-		all = append(all, h.replicas[0].status)
+		all = append(all, h.replicas[0].Status)
 	}
 	return all
 }
 
 // Best returns the status of the most up-to-date member. v must come from querying a single group.
-func (v *View) Best() *Status { return v.Groups[0].status }
+func (v *View) Best() *Status { return v.Groups[0].Status }
 
 func (v *View) asked(id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.ID == id })
 }
 
-// unasked returns the IDs of all members, across all groups, from which raftctl has no response.
-func (v *View) unasked() []raft.PeerID {
+// Unasked returns the IDs of all members, across all groups, from which raftctl has no response.
+func (v *View) Unasked() []raft.PeerID {
 	ids := map[raft.PeerID]bool{}
 	for _, g := range v.Groups {
 		for _, id := range g.Members() {
@@ -227,18 +233,4 @@ func (v *View) NoAnswers() (lines []string) {
 		lines = append(lines, "no answer from "+addr+": "+v.Silent[addr])
 	}
 	return lines
-}
-
-// Examine returns a health report on the servers at the client's addresses, and a function that evaluates the --check
-// flag against it. The report is non-nil even after an error.
-func (c *Client) Examine(ctx context.Context) (_ fmt.Stringer, check func(uint) error, _ error) {
-	v, err := c.Look(ctx)
-	if errors.Is(err, ErrHost) {
-		if cluster := c.FindCluster(ctx); cluster != nil {
-			report, err := cluster.survey(ctx)
-			return report, report.check, err
-		}
-	}
-	v, err = c.surveyFrom(ctx, v, err)
-	return v.report(), v.check, err
 }
