@@ -16,6 +16,8 @@ import (
 	"reflect"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/net/retries"
 )
 
 // ErrCursor means that [Follow] can't continue from its cursor without a gap. Read the state again, and follow from the
@@ -124,10 +126,10 @@ func (f *follower) run(ctx context.Context, handle handler) error {
 		if !ok {
 			return err
 		}
-		if time.Since(begun) > longestBackoff {
+		if time.Since(begun) > retries.LongestBackoff {
 			failures = 0
 		}
-		if !sleep(ctx, max(backoff(failures), interrupted.retryAfter)) {
+		if !retries.Sleep(ctx, max(retries.Backoff(failures), interrupted.retryAfter)) {
 			if errors.Is(interrupted.error, context.Cause(ctx)) {
 				return interrupted.error
 			}

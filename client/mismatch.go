@@ -3,6 +3,8 @@ package client
 import (
 	"net/http"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/net/retries"
 )
 
 // While a cluster is being upgraded, a process may define a query differently from all replicas of a group. That process
@@ -32,7 +34,7 @@ func (c *call) afterMismatch(refuser *member) *member {
 	}
 	// The refuser stays eligible after a failure of another member, so a member that is down does not hide the refusal.
 	now := time.Now()
-	c.notBefore[refuser] = now.Add(shortestBackoff)
+	c.notBefore[refuser] = now.Add(retries.ShortestBackoff)
 	tried := map[*member]time.Time{}
 	for member := range c.notBefore {
 		tried[member] = now.Add(never)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
+
+	"github.com/jraft-go/jraft/internal/net/retries"
 )
 
 // docs/internals/FORMAT.md describes these headers.
@@ -23,7 +25,7 @@ func (c *call) waitWhileRunning(r *http.Request, member *member, w *watchdog) (s
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
 		// An attempt that can't be repeated has no timeout.
-		for sleep(ctx, w.timeout/inquiriesPerTimeout) {
+		for retries.Sleep(ctx, w.timeout/inquiriesPerTimeout) {
 			if !c.isRepeatable() {
 				continue
 			}
