@@ -370,6 +370,7 @@ step_fresh() {
 
 step_histories() {
     go test -count=1 -vet=off ./internal/net/mesh -run TestNamesUnderFaults -from "$(date +%s)" -name-seeds 500 -timeout 0
+    go test -count=1 -vet=off ./service/grpcservice -run TestHistory -seeds 50 -timeout 0
     JRAFT_LONG=1 go -C test test -count=1 -vet=off ./internal/history -run 'TestHistories|TestLongCrashes' \
         -histories "${HISTORIES:-1000}" -fresh -all-crashes -timeout 0
 }

@@ -42,6 +42,8 @@ type Key struct {
 	// Caller is a hash of the credentials, which the group must compare along with the command. It includes the request's key,
 	// which no member stores, so that a log does not reveal a weak password.
 	Caller [16]byte
+	// request is the hash that the group compares in place of a plain command, or nil.
+	request *[sha256.Size]byte
 }
 
 // Table identifies a table of keys. A request counts its positions separately in each.
@@ -98,6 +100,12 @@ type sequence struct {
 
 // HasKey reports whether the commands without a key must get that of the request.
 func (r *Request) HasKey() bool { return r != nil && r.Client.Key != "" && !r.Calls().Idempotent }
+
+// CompareBy makes the group compare the hash of the request, and not the bytes of its later plain commands. The route then
+// answers for taking the same course in each attempt.
+func (r *Request) CompareBy(request [sha256.Size]byte) {
+	r.update(func(*Summary) { r.hash = &request })
+}
 
 // Turn is the right to send the next command with the request's key to a group.
 type Turn struct {
@@ -260,5 +268,5 @@ func (c *Client) keyAt(position int) Key {
 	}
 	sum := sha256.Sum256(caller)
 	// No key of service.Key ends in NUL. Nor can a client choose a key that the program uses for its own work.
-	return Key{c.Key + "\x00" + strconv.Itoa(position) + "\x00", c.ParseExpiry(c.Expires), [16]byte(sum[:])}
+	return Key{Text: c.Key + "\x00" + strconv.Itoa(position) + "\x00", Expires: c.ParseExpiry(c.Expires), Caller: [16]byte(sum[:])}
 }

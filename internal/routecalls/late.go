@@ -29,6 +29,7 @@ func (r *Request) NoteReturn() {
 // takeKey sets t.Key for the present position. It requires Request.mu.
 func (t *Turn) takeKey() {
 	t.Key = t.request.Client.keyAt(t.sequence.position)
+	t.Key.request = t.request.hash
 	t.expires = t.Key.Expires
 	// If the key seems to have expired, rule out that the command runs. A lost answer then leaves no doubt.
 	if t.mayOutlast && t.isExpiring() && time.Now().After(t.expires) {

@@ -72,6 +72,9 @@ func (k keys) add(cmd []byte, o *calls.CommandOptions, key Key) []byte {
 	}
 	if handle.Open(k.node).Foreign() == "" {
 		sum := sha256.Sum256(cmd)
+		if key.request != nil {
+			sum = *key.request
+		}
 		o.Session = message.KeyedSession(key.Text, key.Expires)
 		o.Session.Request = message.RequestHash(key.Text, append(key.Caller[:], sum[:]...))
 	}

@@ -29,7 +29,7 @@ var excused = map[string][]string{
 		"transport.EncodedBytes", "typed.IndexTo", "pki.Authority.Issue", "pki.Authority.Renew",
 	},
 	"uses its list only until it returns": {
-		"admin.Client.ChangePeers", "client.New", "grpctransport.ServerCredentials", "rafttest.Group.Crash", "rafttest.Group.Partition", "rafttest.Group.Restart",
+		"admin.Client.ChangePeers", "client.New", "grpcclient.New", "grpctransport.ServerCredentials", "rafttest.Group.Crash", "rafttest.Group.Partition", "rafttest.Group.Restart",
 		"rafttest.Group.SlowDisk", "transport.Network.Partition", "typed.Map.Count", "typed.IndexOf.Count",
 		"service.Run", "service.RunCluster", "service.RunMachine",
 	},

@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"go/ast"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -66,7 +67,6 @@ var mayPanic = allowance{
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.
 var maySleep = allowance{
-	"examples/grpc/drain.go:drain":                     "gRPC does not tell a server when its clients have seen a health status",
 	"examples/counter/certificates.go:makeCertificate": "briefly, and no event says that another process has written a file",
 
 	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only while this endpoint or its peer closes",
@@ -195,7 +195,9 @@ func TestNoSleep(t *testing.T) {
 	)
 }
 
-// grpcCodec is the one file with an init function: gRPC has no other way to add a codec.
+// grpcPlugins are the only files with an init function: gRPC has no other way to add a codec or a balancer.
+var grpcPlugins = []string{grpcCodec, "client/grpcclient/balancer.go"}
+
 const grpcCodec = "transport/grpctransport/codec.go"
 
 // noExit lets only a main package end the process, and forbids work at package initialization.
@@ -207,7 +209,7 @@ func noExit(t *tree) []string {
 				out = append(out, f.at(n)+": "+end+" in a library: return an error")
 			}
 		}
-		if fn, ok := n.(*ast.FuncDecl); ok && function == "init" && f.path != grpcCodec {
+		if fn, ok := n.(*ast.FuncDecl); ok && function == "init" && !slices.Contains(grpcPlugins, f.path) {
 			out = append(out, f.at(fn)+": no init functions: no global registries or settings")
 		}
 	})

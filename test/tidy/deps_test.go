@@ -75,3 +75,14 @@ func TestAdminDependencies(t *testing.T) {
 		}
 	}
 }
+
+func TestClientDependencies(t *testing.T) {
+	for _, m := range strings.Fields(goCommand(t, "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "./client")) {
+		if m != module {
+			t.Errorf("client depends on %s, which every caller of a service would have to compile", m)
+		}
+	}
+	if slices.Contains(strings.Fields(goCommand(t, "list", "-deps", "./client/grpcclient")), module+"/node") {
+		t.Error("grpcclient depends on node, which a program outside the group does not need")
+	}
+}
