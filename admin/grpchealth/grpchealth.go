@@ -29,7 +29,8 @@ import (
 // leadership changes. No answer is wrong because of that, since every member takes commands and reads.
 //
 // But a leader that is frozen, or cut off from a client, can't tell the client that it no longer leads, and calls to it
-// hang. So give clients grpc.WithKeepaliveParams, and a deadline for each attempt, as examples/grpc does.
+// hang. So give clients grpc.WithKeepaliveParams, and a deadline for each attempt. Go clients should use
+// package grpcclient instead, which needs none of this.
 func PublishLeader(ctx context.Context, n *node.Node, h *health.Server) {
 	service := "raft.leader/" + string(n.Status().Group)
 	defer h.SetServingStatus(service, healthpb.HealthCheckResponse_NOT_SERVING)

@@ -41,6 +41,9 @@ var rows = []row{
 	{"service-get", "net/http", "callers", [2]int{busy, 512}, serviceGets},
 	{"service-post", "net/http", "callers", [2]int{busy, 512}, servicePosts},
 	{"service-events", "net/http", "readers", [2]int{100, 1000}, serviceEvents},
+	{"grpc-read", "a bare stub", "callers", [2]int{1, busy}, grpcCalls("Read")},
+	{"grpc-write", "a bare stub", "callers", [2]int{1, busy}, grpcCalls("Write")},
+	{"grpc-keyed-write", "a bare stub with a key", "callers", [2]int{1, busy}, grpcCalls("KeyedWrite")},
 
 	{"layer-apply", "hashicorp/raft", "callers", [2]int{1, busy}, layerWrites},
 	{"layer-verify", "hashicorp/raft", "callers", [2]int{1, busy}, layerReads},

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -9,18 +8,16 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	reflectionpb "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/jraft-go/jraft/examples/grpc/internal/counterpb"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -34,54 +31,49 @@ type request = counterpb.IncrementAndGetRequest
 func TestStatusCodes(t *testing.T) {
 	slow.Test(t)
 	g := startGroup(t, 1)
-	in := func(d time.Duration) *timestamppb.Timestamp { return timestamppb.New(time.Now().Add(d)) }
 	for _, c := range []struct {
-		request *request
-		code    codes.Code
-		value   int64
+		key   string
+		delta int64
+		code  codes.Code
+		value int64
 	}{
-		{&request{Delta: 5}, codes.OK, 5},
-		{&request{Delta: -2, Key: "a", Expires: in(5 * time.Minute)}, codes.OK, 3},
-		{&request{Delta: 1, Key: "b"}, codes.OK, 4},
-		{&request{Delta: -2, Key: "a", Expires: in(5 * time.Minute)}, codes.OK, 3},
-		{&request{Delta: 7, Key: "a", Expires: in(5 * time.Minute)}, codes.AlreadyExists, 0},
-		{&request{Delta: 7, Key: "c", Expires: in(-time.Minute)}, codes.FailedPrecondition, 0},
-		{&request{Delta: math.MaxInt64}, codes.OutOfRange, 0},
-		{&request{}, codes.OK, 4},
+		{"", 5, codes.OK, 5},
+		{"a", -2, codes.OK, 3},
+		{"b", 1, codes.OK, 4},
+		{"a", -2, codes.OK, 3},
+		{"a", 7, codes.AlreadyExists, 0},
+		{"", math.MaxInt64, codes.OutOfRange, 0},
+		{"", 0, codes.OK, 4},
 	} {
-		reply, err := g.client.IncrementAndGet(t.Context(), c.request)
-		require.Equal(t, c.code, status.Code(err), "%v: %v", c.request, err)
-		require.Equal(t, c.value, reply.GetValue(), "%v", c.request)
+		reply, err := g.client.IncrementAndGet(withKey(t.Context(), c.key), &request{Delta: c.delta})
+		require.Equal(t, c.code, status.Code(err), "%v: %v", c, err)
+		require.Equal(t, c.value, reply.GetValue(), "%v", c)
 	}
 }
 
-func TestUnavailableMeansThatARetryIsSafe(t *testing.T) {
-	for _, c := range []struct {
-		cause          error
-		outcome        raft.Outcome
-		plain, withKey codes.Code
-	}{
-		{raft.ErrStopped, raft.NotAppended, codes.Unavailable, codes.Unavailable},
-		{raft.ErrLeadershipLost, raft.Unknown, codes.Unknown, codes.Unavailable},
-		{raft.ErrStopped, raft.Committed, codes.Unknown, codes.Unavailable},
-		{raft.ErrBusy, raft.NotAppended, codes.ResourceExhausted, codes.ResourceExhausted},
-		{raft.ErrDiskFull, raft.NotAppended, codes.ResourceExhausted, codes.ResourceExhausted},
-		{context.DeadlineExceeded, raft.Unknown, codes.DeadlineExceeded, codes.DeadlineExceeded},
-		{context.Canceled, raft.Unknown, codes.Canceled, codes.Canceled},
-	} {
-		err := &raft.Error{Op: "apply", Outcome: c.outcome, Err: c.cause}
-		require.Equal(t, c.plain, status.Code(toStatus(err, false)), err)
-		require.Equal(t, c.withKey, status.Code(toStatus(err, true)), err)
+func TestGrpcurlGetsPlainStatusCodes(t *testing.T) {
+	slow.Test(t)
+	program, err := exec.LookPath("grpcurl")
+	if err != nil {
+		t.Skip("needs grpcurl on the PATH")
 	}
-}
+	g := startGroup(t, 1)
+	grpcurl := func(flags, args string) string {
+		cmd := exec.Command(program, strings.Fields("-cacert tls/n1/ca.crt -cert tls/app/tls.crt -key tls/app/tls.key "+
+			flags+" "+g.peers[0].Addr+" "+args)...)
+		cmd.Dir = g.dir
+		out, _ := cmd.CombinedOutput() // the output shows a failure
+		return string(out)
+	}
+	const add = "counter.v1.Counter/IncrementAndGet"
 
-func TestCallsWithoutAMemberAreUnavailable(t *testing.T) {
-	s := new(service)
-	s.gate.Lock()
-	_, err := s.IncrementAndGet(t.Context(), &request{Delta: 1})
-	require.Equal(t, codes.Unavailable, status.Code(err))
-	_, err = s.Get(t.Context(), &counterpb.GetRequest{})
-	require.Equal(t, codes.Unavailable, status.Code(err))
+	require.Contains(t, grpcurl("", "describe"), "rpc Describe")
+	require.Contains(t, grpcurl(`-d {"delta":5}`, add), `"value": "5"`)
+	for range 2 {
+		require.Contains(t, grpcurl(`-H idempotency-key:k -d {"delta":1}`, add), `"value": "6"`)
+	}
+	require.Contains(t, grpcurl(`-H idempotency-key:k -d {"delta":2}`, add), "Code: AlreadyExists")
+	require.Contains(t, grpcurl(`-d {"delta":"9223372036854775807"}`, add), "Code: OutOfRange")
 }
 
 func TestCounterRefusesBadCommands(t *testing.T) {
@@ -91,35 +83,6 @@ func TestCounterRefusesBadCommands(t *testing.T) {
 		require.Implements(t, (*error)(nil), c.Apply(raft.Entry{Data: data}))
 	}
 	require.Equal(t, int64(math.MaxInt64-2), c.Apply(raft.Entry{Data: encode(math.MaxInt64)}))
-}
-
-// failsOnce is a client whose first increment fails. It records the requests.
-type failsOnce struct {
-	counterpb.CounterClient
-	requests []*request
-}
-
-func (c *failsOnce) IncrementAndGet(_ context.Context, r *request, _ ...grpc.CallOption) (*counterpb.Value, error) {
-	c.requests = append(c.requests, r)
-	if len(c.requests) == 1 {
-		return nil, errNoMember
-	}
-	return &counterpb.Value{}, nil
-}
-
-// A group has room for about a million keys. TestStatusCodes shows that the service passes their expiry on.
-func TestKeysOfTheClientLastAMinute(t *testing.T) {
-	var c failsOnce
-	for range 2 {
-		_, err := increment(t.Context(), &c, 1)
-		require.NoError(t, err)
-	}
-	require.Len(t, c.requests, 3)
-	require.Equal(t, c.requests[0].Key, c.requests[1].Key)
-	require.NotEqual(t, c.requests[1].Key, c.requests[2].Key)
-	for _, r := range c.requests {
-		require.WithinRange(t, r.Expires.AsTime(), time.Now().Add(retryTime), time.Now().Add(time.Minute))
-	}
 }
 
 func TestOnlyTheMembersAuthorityMakesMembers(t *testing.T) {
@@ -170,11 +133,13 @@ func TestCommandLineAndReflection(t *testing.T) {
 
 	stream, err := reflectionpb.NewServerReflectionClient(g.connect(0, g.creds)).ServerReflectionInfo(t.Context())
 	require.NoError(t, err)
-	symbol := &reflectionpb.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: "counter.v1.Counter"}
-	require.NoError(t, stream.Send(&reflectionpb.ServerReflectionRequest{MessageRequest: symbol}))
-	reply, err := stream.Recv()
-	require.NoError(t, err)
-	require.NotEmpty(t, reply.GetFileDescriptorResponse().GetFileDescriptorProto())
+	for _, name := range []string{"counter.v1.Counter", "jraft.Member"} {
+		symbol := &reflectionpb.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: name}
+		require.NoError(t, stream.Send(&reflectionpb.ServerReflectionRequest{MessageRequest: symbol}))
+		reply, err := stream.Recv()
+		require.NoError(t, err)
+		require.NotEmpty(t, reply.GetFileDescriptorResponse().GetFileDescriptorProto())
+	}
 }
 
 func TestChangesNeedThePassword(t *testing.T) {

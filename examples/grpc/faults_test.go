@@ -1,8 +1,6 @@
 package main
 
 import (
-	"context"
-	"crypto/rand"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,7 +10,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/jraft-go/jraft/examples/grpc/internal/counterpb"
 	"github.com/jraft-go/jraft/internal/test/launch"
@@ -32,57 +29,27 @@ func TestRetryAcrossAFailoverAppliesOnce(t *testing.T) {
 	l.requireEachCallCountedOnce()
 
 	// The load may not have lost a reply, so repeat one call that has certainly been applied.
-	request := &counterpb.IncrementAndGetRequest{Delta: 1, Key: "k", Expires: timestamppb.New(time.Now().Add(5 * time.Minute))}
-	first, err := retry(t.Context(), g.client.IncrementAndGet, request)
+	first, err := g.addOne(withKey(t.Context(), "k"))
 	require.NoError(t, err)
 	g.members[g.leader()].Kill()
-	again, err := retry(t.Context(), g.client.IncrementAndGet, request)
+	again, err := g.addOne(withKey(t.Context(), "k"))
 	require.NoError(t, err)
 	require.Equal(t, first.Value, again.Value)
 }
 
-// The callers make only one attempt. They have keys, so that an election at the wrong moment can't fail the test.
 func TestRollingRestartFailsNoCall(t *testing.T) {
 	slow.Test(t)
 	launch.NeedSignals(t)
 	g := startGroup(t, 3)
-	l := g.startLoad(func(ctx context.Context) (*counterpb.Value, error) {
-		return g.client.IncrementAndGet(ctx, &counterpb.IncrementAndGetRequest{Delta: 1, Key: rand.Text()})
-	})
+	l := g.startLoad(g.addOne)
 	first := g.leader()
 	for n := range g.members {
 		i := (first + n) % len(g.members)
 		g.members[i].Stop()
 		g.start(i)
-		_, err := retry(t.Context(), counterpb.NewCounterClient(g.connect(i, g.creds)).Get, &counterpb.GetRequest{})
-		require.NoError(t, err, "the member catches up")
+		g.getFrom(i)
 		l.awaitProgress()
 	}
-	l.requireEachCallCountedOnce()
-}
-
-func TestClientsLeaveAFrozenLeader(t *testing.T) {
-	slow.Test(t)
-	launch.NeedSignals(t)
-	g := startGroup(t, 3)
-	l := g.startLoad(g.addOne)
-	frozen := g.members[g.leader()]
-
-	frozen.Freeze()
-
-	launch.Await(t, "no attempt goes to the frozen member", func() error {
-		for range 50 {
-			ctx, cancel := context.WithTimeout(t.Context(), attemptTime)
-			_, err := g.client.Get(ctx, &counterpb.GetRequest{})
-			cancel()
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	l.awaitProgress()
-	frozen.Thaw()
 	l.requireEachCallCountedOnce()
 }
 
@@ -116,9 +83,7 @@ func TestMembersRecoverFromSnapshots(t *testing.T) {
 	l.requireEachCallCountedOnce()
 
 	for i := range g.members {
-		reply, err := retry(t.Context(), counterpb.NewCounterClient(g.connect(i, g.creds)).Get, &counterpb.GetRequest{})
-		require.NoError(t, err)
-		require.Equal(t, l.calls.Load(), reply.Value)
+		require.Equal(t, l.calls.Load(), g.getFrom(i))
 	}
 }
 
@@ -126,15 +91,15 @@ func TestMembersRecoverFromSnapshots(t *testing.T) {
 func TestSurvivorIsRecoveredAfterTwoDisksAreLost(t *testing.T) {
 	slow.Test(t)
 	g := startGroup(t, 3)
-	survivor := counterpb.NewCounterClient(g.connect(0, g.creds))
 	add := func() int64 {
-		reply, err := increment(t.Context(), survivor, 1)
+		reply, err := g.addOne(t.Context())
 		require.NoError(t, err)
 		return reply.Value
 	}
 	add()
 	g.raftctl("snapshot")
 	stored := add() // no snapshot has this write
+	require.Equal(t, stored, g.getFrom(0))
 	g.awaitSync(0)
 	for _, m := range g.members {
 		m.Kill()

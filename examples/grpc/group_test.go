@@ -19,10 +19,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 
+	"github.com/jraft-go/jraft/client/grpcclient"
 	"github.com/jraft-go/jraft/examples/grpc/internal/counterpb"
 	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport/pki"
 )
 
 // asProgram makes the test binary run as the example's program.
@@ -71,7 +74,11 @@ func startGroup(t *testing.T, size int) *group {
 		g.start(i)
 	}
 	g.creds = g.credentials("tls/app")
-	conn, err := dial(g.peers, g.creds)
+	var addrs []string
+	for _, p := range g.peers {
+		addrs = append(addrs, p.Addr)
+	}
+	conn, err := grpcclient.New(addrs, grpc.WithTransportCredentials(g.creds))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	g.client = counterpb.NewCounterClient(conn)
@@ -80,9 +87,9 @@ func startGroup(t *testing.T, size int) *group {
 }
 
 func (g *group) credentials(dir string) credentials.TransportCredentials {
-	creds, err := clientCredentials(filepath.Join(g.dir, dir), filepath.Join(g.dir, "tls/n1/ca.crt"))
+	config, err := pki.MutualTLS(filepath.Join(g.dir, dir), filepath.Join(g.dir, "tls/n1/ca.crt"))
 	require.NoError(g.t, err)
-	return creds
+	return credentials.NewTLS(config)
 }
 
 func (g *group) raftctl(args string) string {
@@ -122,6 +129,21 @@ func (g *group) connect(i int, creds credentials.TransportCredentials) *grpc.Cli
 	require.NoError(g.t, err)
 	g.t.Cleanup(func() { _ = conn.Close() })
 	return conn
+}
+
+// getFrom waits until one member answers a read, and returns the value.
+func (g *group) getFrom(i int) (value int64) {
+	member := counterpb.NewCounterClient(g.connect(i, g.creds))
+	launch.Await(g.t, "the member answers", func() error {
+		reply, err := member.Get(g.t.Context(), &counterpb.GetRequest{})
+		value = reply.GetValue()
+		return err
+	})
+	return value
+}
+
+func withKey(ctx context.Context, key string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, "idempotency-key", key)
 }
 
 // leader waits until a member says that it leads, and returns its index. No member may be frozen.
@@ -198,7 +220,7 @@ func (g *group) startLoad(addOne func(context.Context) (*counterpb.Value, error)
 }
 
 func (g *group) addOne(ctx context.Context) (*counterpb.Value, error) {
-	return increment(ctx, g.client, 1)
+	return g.client.IncrementAndGet(ctx, &request{Delta: 1})
 }
 
 func (l *load) awaitProgress() {
@@ -220,7 +242,7 @@ func (l *load) stop() {
 func (l *load) requireEachCallCountedOnce() {
 	l.awaitProgress()
 	l.stop()
-	reply, err := retry(l.g.t.Context(), l.g.client.Get, &counterpb.GetRequest{})
+	reply, err := l.g.client.Get(l.g.t.Context(), &counterpb.GetRequest{})
 	require.NoError(l.g.t, err)
 	require.Equal(l.g.t, l.calls.Load(), reply.Value)
 }

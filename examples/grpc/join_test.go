@@ -13,7 +13,7 @@ import (
 func TestFourthMemberJoins(t *testing.T) {
 	slow.Test(t)
 	g := startGroup(t, 3)
-	_, err := increment(t.Context(), g.client, 5)
+	_, err := g.client.IncrementAndGet(t.Context(), &request{Delta: 5})
 	require.NoError(t, err)
 	addr, admin := launch.Addr(t), launch.Addr(t)
 	flags := []string{"--id", "n4", "--dir", "data/n4", "--tls", "tls/n4", "--trust", "tls/app/ca.crt", "--admin", admin, "serve"}
@@ -25,9 +25,9 @@ func TestFourthMemberJoins(t *testing.T) {
 	launch.Start(t, "n4", g.command(append([]string{"--addr", addr}, flags...)...)).AwaitLog("serves on")
 	require.Contains(t, g.raftctl("add n4="+addr), "n4 (voter)")
 
-	// A client that knows only n4 is served once n4 leads. The last --peers counts.
+	// A client that knows only the first members is served when n4 leads.
 	g.raftctl("transfer n4")
-	out, err = g.command("--peers", "n4="+addr, "--tls", "tls/app", "--trust", "tls/n1/ca.crt", "get").Output()
+	out, err = g.command("--tls", "tls/app", "--trust", "tls/n1/ca.crt", "get").Output()
 	require.NoError(t, err)
 	require.Equal(t, "5\n", string(out))
 }

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	peerList  = flag.String("peers", "", "for a member the group's first members, and for a client its present ones, as ID=HOST:PORT,...")
+	peerList  = flag.String("peers", "", "for a member the group's first members, and for a client any of them, as ID=HOST:PORT,...")
 	tlsDir    = flag.String("tls", "", "the directory with tls.crt and tls.key, and for a member with ca.crt")
 	trust     = flag.String("trust", "", "the other side's authority: the clients' for a member, the members' for a client")
 	id        = flag.String("id", "", "this member's ID")

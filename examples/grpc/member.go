@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/reflection"
 
 	"github.com/jraft-go/jraft/admin/grpchealth"
@@ -19,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/service/grpcservice"
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
@@ -43,20 +43,17 @@ func serve(ctx context.Context, peers []raft.Peer) error {
 	if err != nil {
 		return err
 	}
-	server := grpc.NewServer(append(grpctransport.ServerOptions(grpctransport.DefaultMaxMessageBytes),
-		grpc.Creds(creds),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second}))...) // allow the clients' pings
+	server := grpcservice.NewServer(append(grpctransport.ServerOptions(grpctransport.DefaultMaxMessageBytes), grpc.Creds(creds))...)
 	defer func() {
 		time.AfterFunc(5*time.Second, server.Stop) // a client may keep a stream open for ever
 		server.GracefulStop()
 	}()
 	s, probes := new(service), health.NewServer()
-	s.gate.Lock() // the server starts before the member
 	counterpb.RegisterCounterServer(server, s)
 	healthpb.RegisterHealthServer(server, probes)
 	reflection.Register(server)
 
-	transport, err := grpctransport.Listen(self.Addr, grpctransport.WithServer(server), grpctransport.WithTLSFiles(
+	transport, err := grpctransport.Listen(self.Addr, grpctransport.WithServer(server.Server), grpctransport.WithTLSFiles(
 		filepath.Join(*tlsDir, "tls.crt"), filepath.Join(*tlsDir, "tls.key"), filepath.Join(*tlsDir, "ca.crt")))
 	if err != nil {
 		return err
@@ -70,14 +67,22 @@ func serve(ctx context.Context, peers []raft.Peer) error {
 	s.node, err = node.Start(node.Options{
 		ID: self.ID, Cluster: cluster, Dir: *dir, Peers: peers, Bootstrap: mode,
 		StateMachine: &s.counter, Store: store, Transport: transport,
+		Labels: map[string]string{grpcservice.AddrLabel: self.Addr},
 	})
 	if err != nil {
 		return err
 	}
 	defer s.node.Stop(context.Background())
-	s.gate.Unlock()
-	go grpchealth.PublishLeader(context.Background(), s.node, probes)
-	defer drain(s, probes)
+	server.Attach(s.node)
+	defer func() {
+		probes.Shutdown()
+		limited, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		if err := server.Drain(limited); err != nil {
+			log.Print(err)
+		}
+	}()
+	go grpchealth.PublishLeader(context.Background(), s.node, probes) // for clients in other languages
 
 	log.Printf("%s serves on %s", self.ID, self.Addr)
 	select {

@@ -16,13 +16,14 @@ import (
 // examples/grpc is a whole program.
 //
 // Calls can arrive as soon as Listen has been called, which is before node.Start. So the application's handlers must
-// wait for the member, or return Unavailable.
+// wait for the member, or return Unavailable, as a server of package grpcservice does.
 //
 // The server's stream interceptors also see raft's streams, whose methods begin with "/jraft.Transport/". An
 // interceptor that demands a token must let those pass; the transport authenticates them by certificates.
 //
 // To shut down, first let the application's calls finish, because they need the member. GracefulStop can't do that
-// while raft uses the server. So report NOT_SERVING by the health service, wait until the calls have ended, and then call:
+// while raft uses the server. So refuse new calls, and wait until the open ones have ended, as Drain of package grpcservice
+// does. Then call:
 //
 //	n.Stop(ctx)      // hands leadership over, for which it needs the server
 //	t.Close()        // ends raft's streams and closes the listener

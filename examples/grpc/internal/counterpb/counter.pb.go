@@ -9,7 +9,6 @@ package counterpb
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -23,14 +22,8 @@ const (
 )
 
 type IncrementAndGetRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Delta int64                  `protobuf:"varint,1,opt,name=delta,proto3" json:"delta,omitempty"`
-	// The key is a random string that is the same in all attempts of one increment. The group applies only the first of
-	// them, and answers the others with the same value. Without a key, a retry may count twice.
-	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// The caller makes no attempt after this time, so the group may then forget the key. By default it keeps a key for an
-	// hour, which leaves room for only 290 keys a second.
-	Expires       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires,proto3" json:"expires,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Delta         int64                  `protobuf:"varint,1,opt,name=delta,proto3" json:"delta,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -70,20 +63,6 @@ func (x *IncrementAndGetRequest) GetDelta() int64 {
 		return x.Delta
 	}
 	return 0
-}
-
-func (x *IncrementAndGetRequest) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *IncrementAndGetRequest) GetExpires() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Expires
-	}
-	return nil
 }
 
 type GetRequest struct {
@@ -171,11 +150,9 @@ var File_counter_proto protoreflect.FileDescriptor
 const file_counter_proto_rawDesc = "" +
 	"\n" +
 	"\rcounter.proto\x12\n" +
-	"counter.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"v\n" +
+	"counter.v1\":\n" +
 	"\x16IncrementAndGetRequest\x12\x14\n" +
-	"\x05delta\x18\x01 \x01(\x03R\x05delta\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\x124\n" +
-	"\aexpires\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\f\n" +
+	"\x05delta\x18\x01 \x01(\x03R\x05deltaJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"\f\n" +
 	"\n" +
 	"GetRequest\"\x1d\n" +
 	"\x05Value\x12\x14\n" +
@@ -201,19 +178,17 @@ var file_counter_proto_goTypes = []any{
 	(*IncrementAndGetRequest)(nil), // 0: counter.v1.IncrementAndGetRequest
 	(*GetRequest)(nil),             // 1: counter.v1.GetRequest
 	(*Value)(nil),                  // 2: counter.v1.Value
-	(*timestamppb.Timestamp)(nil),  // 3: google.protobuf.Timestamp
 }
 var file_counter_proto_depIdxs = []int32{
-	3, // 0: counter.v1.IncrementAndGetRequest.expires:type_name -> google.protobuf.Timestamp
-	0, // 1: counter.v1.Counter.IncrementAndGet:input_type -> counter.v1.IncrementAndGetRequest
-	1, // 2: counter.v1.Counter.Get:input_type -> counter.v1.GetRequest
-	2, // 3: counter.v1.Counter.IncrementAndGet:output_type -> counter.v1.Value
-	2, // 4: counter.v1.Counter.Get:output_type -> counter.v1.Value
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	0, // 0: counter.v1.Counter.IncrementAndGet:input_type -> counter.v1.IncrementAndGetRequest
+	1, // 1: counter.v1.Counter.Get:input_type -> counter.v1.GetRequest
+	2, // 2: counter.v1.Counter.IncrementAndGet:output_type -> counter.v1.Value
+	2, // 3: counter.v1.Counter.Get:output_type -> counter.v1.Value
+	2, // [2:4] is the sub-list for method output_type
+	0, // [0:2] is the sub-list for method input_type
+	0, // [0:0] is the sub-list for extension type_name
+	0, // [0:0] is the sub-list for extension extendee
+	0, // [0:0] is the sub-list for field type_name
 }
 
 func init() { file_counter_proto_init() }

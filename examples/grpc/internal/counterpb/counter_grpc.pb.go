@@ -29,7 +29,8 @@ const (
 //
 // Counter is a replicated 64-bit integer. Every member answers every call.
 type CounterClient interface {
-	// IncrementAndGet adds to the counter, and returns the new value.
+	// IncrementAndGet adds to the counter, and returns the new value. Attempts with the same metadata
+	// "idempotency-key" count once.
 	IncrementAndGet(ctx context.Context, in *IncrementAndGetRequest, opts ...grpc.CallOption) (*Value, error)
 	// Get returns a value that includes every increment which has returned before.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*Value, error)
@@ -69,7 +70,8 @@ func (c *counterClient) Get(ctx context.Context, in *GetRequest, opts ...grpc.Ca
 //
 // Counter is a replicated 64-bit integer. Every member answers every call.
 type CounterServer interface {
-	// IncrementAndGet adds to the counter, and returns the new value.
+	// IncrementAndGet adds to the counter, and returns the new value. Attempts with the same metadata
+	// "idempotency-key" count once.
 	IncrementAndGet(context.Context, *IncrementAndGetRequest) (*Value, error)
 	// Get returns a value that includes every increment which has returned before.
 	Get(context.Context, *GetRequest) (*Value, error)
