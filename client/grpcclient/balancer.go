@@ -134,6 +134,7 @@ func (g *group) drop(l *link) {
 func (g *group) connect(addr string) {
 	l := &link{group: g, addr: addr}
 	var err error
+	//lint:ignore SA1019 only a SubConn with several addresses is deprecated
 	l.subConn, err = g.channel.NewSubConn([]resolver.Address{{Addr: addr, ServerName: addr}}, balancer.NewSubConnOptions{
 		StateListener: func(s balancer.SubConnState) { g.update(func() { g.noteState(l, s) }) },
 	})
