@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"crypto/subtle"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -74,4 +75,28 @@ func startMember() (n *node.Node, stop func()) {
 		_ = n.Stop(context.Background())
 		_ = os.RemoveAll(dir)
 	}
+}
+
+func ExampleClient() {
+	n, stop := startMember()
+	defer stop()
+	server := httptest.NewServer(admin.Handler(n, admin.WithAuthorize(func(*http.Request) error { return nil })))
+	defer server.Close()
+
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	c := &admin.Client{Addrs: []string{server.URL}}
+	if err := c.ChangePeers(ctx, node.AddLearner(raft.Peer{ID: "n2", Addr: "10.0.0.2:7000"})); err != nil {
+		panic(err)
+	}
+	s, err := c.Status(ctx)
+	if err != nil {
+		panic(err)
+	}
+	fmt.Println("leader:", s.Leader)
+	_, err = c.TransferLeadership(ctx, "n2")
+	fmt.Println(errors.Is(err, raft.ErrNotElectable), raft.OutcomeOf(err))
+	// Output:
+	// leader: n1
+	// true not appended, safe to retry
 }

@@ -2,11 +2,8 @@ package manual
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -22,55 +19,30 @@ import (
 
 // This file has the code with which a member joins in docs/library/MEMBERSHIP.md.
 
-// readme:begin
-
-// join asks the voter with that admin URL to add this member, and returns once this member is a voter.
-func join(ctx context.Context, client *http.Client, adminURL, password string, self raft.Peer) error {
-	form := url.Values{"add": {string(self.ID) + "=" + self.Addr}}
-	for {
-		r, err := http.NewRequestWithContext(ctx, "POST", adminURL+"/members?"+form.Encode(), nil)
-		if err != nil {
-			return err
-		}
-		r.Header.Set("Authorization", "Bearer "+password)
-		response, err := client.Do(r)
-		if err == nil {
-			text, _ := io.ReadAll(response.Body)
-			response.Body.Close()
-			err = fmt.Errorf("join: %s: %s", response.Status, text)
-			switch code := response.StatusCode; {
-			case code == http.StatusOK:
-				return nil
-			case code < 500 && code != http.StatusConflict: // 409: another member is joining
-				return err
-			}
-		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return err
-		}
-	}
+// join returns once this member is a voter.
+func join(ctx context.Context, transport http.RoundTripper, adminURL, password string, self raft.Peer) error {
+	// readme:begin
+	c := &admin.Client{Addrs: []string{adminURL}, Password: password, Transport: transport}
+	return c.ChangePeers(ctx, node.Add(self))
+	// readme:end
 }
 
-// readme:end
-
-// adminClient returns a client whose requests reach the admin API of n.
-func adminClient(n *node.Node) *http.Client {
+// adminTransport returns a transport whose requests reach the admin API of n.
+func adminTransport(n *node.Node) http.RoundTripper {
 	api := http.StripPrefix("/raft", admin.Handler(n, admin.WithAuthorize(func(r *http.Request) error {
 		if strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ") != "secret" {
 			return admin.ErrPassword
 		}
 		return nil
 	})))
-	return &http.Client{Transport: handlerTransport{api}}
+	return handlerTransport{api}
 }
 
 type handlerTransport struct{ http.Handler }
 
 func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
-	received := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), nil)
+	received := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), r.Body)
 	received.Header = r.Header
 	h.ServeHTTP(w, received)
 	return w.Result(), nil
@@ -80,13 +52,13 @@ func TestJoin(t *testing.T) {
 	const adminURL = "https://n1:8080/raft"
 	onGroup(t, 1, func(g *group) {
 		g.increment()
-		client := adminClient(g.nodes["n1"])
-		require.ErrorContains(g, join(g.ctx, client, adminURL, "wrong", peer(2)), "401")
+		web := adminTransport(g.nodes["n1"])
+		require.ErrorIs(g, join(g.ctx, web, adminURL, "wrong", peer(2)), admin.ErrPassword)
 
 		// Both ask before they run, so that one of them meets the other's change.
 		var joiners sync.WaitGroup
 		for _, self := range []raft.Peer{peer(2), peer(3)} {
-			joiners.Go(func() { assert.NoError(g, join(g.ctx, client, adminURL, "secret", self)) })
+			joiners.Go(func() { assert.NoError(g, join(g.ctx, web, adminURL, "secret", self)) })
 		}
 		time.Sleep(time.Second / 2)
 		g.peers = nil
@@ -98,6 +70,6 @@ func TestJoin(t *testing.T) {
 
 		_, err := g.nodes["n1"].ChangePeers(g.ctx, node.SetPriority("n2", 5))
 		require.NoError(g, err)
-		require.NoError(g, join(g.ctx, client, adminURL, "secret", peer(2)), "a member may ask again")
+		require.NoError(g, join(g.ctx, web, adminURL, "secret", peer(2)), "a member may ask again")
 	})
 }
