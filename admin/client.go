@@ -26,6 +26,9 @@ import (
 // replace one member at a time, or add the new ones as learners first. Without the label, Addrs must list all members, and
 // may list future ones. A member or an address that does not answer delays each call by a few seconds.
 //
+// A client stays with the group that it has found first, even if one of Addrs passes to another group. So outside a cluster,
+// make a new client after the group was created again, as from a backup.
+//
 // Give each call a deadline. Except for [Client.Status], a call keeps trying until then while no member can be reached, there
 // is no leader, or another change is in progress. Its error works with errors.Is and [raft.OutcomeOf], like that of a
 // [node.Node]. It wraps [ErrPassword] if the password is refused. Members of release 16 don't send the other causes.

@@ -145,6 +145,27 @@ func TestClientOutlivesAllOfItsAddresses(t *testing.T) {
 	}
 }
 
+func TestClientLeavesAnotherGroupAtItsAddressAlone(t *testing.T) {
+	withFleet(t, "https", func(f *fleet, c *admin.Client) {
+		require.NoError(f, c.ChangePeers(f.within(time.Minute), node.Remove("n2")))
+		other := rafttest.New(f.T, 1, newText, rafttest.WithOptions(func(o *node.Options) { o.Group = f.node("n1").Status().Group }))
+		other.Apply([]byte("a"))
+		f.setMeddler(func(w http.ResponseWriter, r *http.Request, member http.Handler) {
+			if r.Host == "n2" {
+				assert.Equal(f, http.MethodGet, r.Method)
+				member = admin.Handler(other.Node("n1"), byPassword)
+			}
+			member.ServeHTTP(w, r)
+		})
+		require.NoError(f, c.WaitHealthy(f.within(time.Minute), 0))
+
+		f.stop("n1", "n3")
+		err := c.ChangePeers(f.within(5*time.Second), node.AddLearner(peerOf("n4")))
+		require.ErrorContains(f, err, "https://n2: it belongs to another group")
+		require.ErrorContains(f, err, "https://n3/status")
+	})
+}
+
 func TestClientStatusBelongsToTheCaller(t *testing.T) {
 	withFleet(t, "https", func(f *fleet, c *admin.Client) {
 		s, _ := f.status(c)

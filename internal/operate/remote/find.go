@@ -19,31 +19,26 @@ import (
 // their statuses to v. A failed query does not count as a health problem: this machine may be unable to reach some
 // members, and the leader reports which are really down.
 func (c *Client) findOthers(ctx context.Context, v *View) {
-	tried := map[raft.PeerID]bool{}
-	// Begin with the remembered members, because a given address may belong to a removed member, which knows only former ones.
-	if c.memory != nil {
-		c.guide = c.memory.load()
-		c.askAdvertised(ctx, v, tried)
-	}
 	// Repeat the search a few times, because a newly found member, such as the leader, may know of further members.
 	for range 3 {
 		if len(v.Hosts) > 0 {
 			v.merge()
 			c.guide = v.Groups[0].Best
 		}
-		if !c.askAdvertised(ctx, v, tried) {
+		if hasAsked, _ := c.askAdvertised(ctx, v); !hasAsked {
 			return
 		}
 	}
 }
 
-// askAdvertised queries the members of c.guide that were not tried yet, and reports whether there were any.
-func (c *Client) askAdvertised(ctx context.Context, v *View, tried map[raft.PeerID]bool) bool {
+// askAdvertised queries the members of c.guide that were not tried yet, and reports whether there were any. silent has
+// the errors of those that have not answered.
+func (c *Client) askAdvertised(ctx context.Context, v *View) (hasAsked bool, silent error) {
 	if c.guide == nil {
-		return false
+		return false, nil
 	}
-	finder, ids := c.finder(v, tried)
-	more, _ := finder.askAll(ctx, finder.askMember)
+	finder, ids := c.finder(v, v.tried)
+	more, silent := finder.askAll(ctx, finder.askMember)
 	for addr, why := range more.Silent {
 		v.note("%s does not answer at %s: %s", ids[addr], addr, why)
 	}
@@ -54,7 +49,7 @@ func (c *Client) askAdvertised(ctx context.Context, v *View, tried map[raft.Peer
 		}
 		h.found, v.Hosts = true, append(v.Hosts, h)
 	}
-	return len(ids) > 0
+	return len(ids) > 0, silent
 }
 
 // finder returns a client for the known members that have not been contacted yet, and a map from their URLs to their

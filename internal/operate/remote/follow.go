@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -24,14 +25,35 @@ func (m *memory) load() *Replica {
 	return m.guide
 }
 
-// store keeps r unless its configuration is older. A report of another group is kept too: only a given address can have sent
-// it, and the group may have been created again.
+// store keeps r unless it has an older configuration of the same group.
 func (m *memory) store(r *Replica) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.guide == nil || r.Index >= m.guide.Index || r.inOtherGroup(m.guide) {
 		m.guide = r
 	}
+}
+
+// askRemembered adds the members that an earlier call has found to v, which has the answers of the given addresses. Those may
+// belong to removed members, which know only former ones. It returns the errors of the members and addresses that are of no use.
+func (c *Client) askRemembered(ctx context.Context, v *View) (silent error) {
+	c.guide = c.memory.load()
+	if c.guide == nil {
+		return nil
+	}
+	// The address of a former member may have passed to another group, which must get no request. Only a cluster can vouch
+	// for a group that was created again.
+	v.Hosts = slices.DeleteFunc(v.Hosts, func(h *Host) bool {
+		if c.name != "" || !h.replicas[0].inOtherGroup(c.guide) {
+			return false
+		}
+		v.Silent[h.addr] = "it belongs to another group than the one that this client has found first; " +
+			"if the group was created again, make a new client"
+		silent = errors.Join(silent, fmt.Errorf("%s: %s", h.addr, v.Silent[h.addr]))
+		return true
+	})
+	_, err := c.askAdvertised(ctx, v)
+	return errors.Join(silent, err)
 }
 
 // dropOutsiders forgets the machines that the leader does not list as members, such as removed ones. It keeps rival leaders
@@ -52,10 +74,10 @@ func (v *View) dropOutsiders() {
 }
 
 // Members returns a client for the members that answer, with the leader first, and the learners last. If only is not empty,
-// the client has that member alone.
+// the client has that member alone. c must follow its group.
 func (c *Client) Members(ctx context.Context, only raft.PeerID) (*Client, error) {
 	v, err := c.Look(ctx)
-	if err != nil && len(v.Refusals) > 0 && only == "" {
+	if err != nil && len(v.Refusals) > 0 && only == "" && c.memory.load() == nil {
 		// A password may allow a change, and yet no GET.
 		return c, nil
 	}

@@ -30,6 +30,8 @@ type View struct {
 	// Notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
 	Notes  []string
 	Groups []*HostedGroup // sorted by ID
+	// tried has the members whose advertised URLs have been considered.
+	tried map[raft.PeerID]bool
 }
 
 // Host is one process's response to a status query, including the replicas that it runs.
@@ -72,7 +74,7 @@ func (r *Replica) Members() []raft.PeerID { return slices.Concat(r.Voters, r.Lea
 func (c *Client) askAll(
 	ctx context.Context, ask func(ctx context.Context, addr string) (*Host, error),
 ) (v *View, silent error) {
-	v = &View{At: time.Now(), Silent: map[string]string{}}
+	v = &View{At: time.Now(), Silent: map[string]string{}, tried: map[raft.PeerID]bool{}}
 	hosts, errs := make([]*Host, len(c.addrs)), make([]error, len(c.addrs))
 	var asked sync.WaitGroup
 	for i, addr := range c.addrs {
@@ -105,6 +107,9 @@ func isRefusal(err error) bool {
 func (c *Client) Look(ctx context.Context) (*View, error) {
 	v, silent := c.askAll(ctx, c.askMember)
 	v.Detailed = true
+	if c.memory != nil {
+		silent = errors.Join(silent, c.askRemembered(ctx, v))
+	}
 	c.findOthers(ctx, v)
 	if len(v.Hosts) == 0 {
 		return v, c.Unanswered(silent)
