@@ -35,7 +35,7 @@ const (
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
 		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants, routineMutants, grpcMutants)
+		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants, routineMutants, grpcMutants, adminMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -91,6 +91,9 @@ func TestMutants(t *testing.T) {
 	t.Run("late calls", func(t *testing.T) { failSeeded(t, list, lateCallMutants, "../../service", "LateCommand") })
 	t.Run("first keys", func(t *testing.T) {
 		failSeeded(t, list, firstKeyMutants, "../../client", "FirstKey|KeyThatMayHaveRun")
+	})
+	t.Run("admin", func(t *testing.T) {
+		failSeeded(t, list, adminMutants, "../../admin", "ClientOutcomes|ClientLeavesAnother")
 	})
 	t.Run("grpc", func(t *testing.T) {
 		failSeeded(t, list, grpcMutants, "../../service/grpcservice", "Members|Retries|History")

@@ -178,7 +178,7 @@ func TestMutantsFit(t *testing.T) {
 	named := map[string]bool{}
 	all := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
 		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants, routineMutants, grpcMutants)
+		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants, routineMutants, grpcMutants, adminMutants)
 	for _, m := range all {
 		require.False(t, named[m.name], "two mutants are called %q", m.name)
 		named[m.name] = true
