@@ -76,7 +76,8 @@ func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error)
 	case raft.EntryCommand:
 		return asCommand(e, e.Data), true, nil
 	case raft.EntrySession:
-		c, invalid, err := decodeSession(e)
+		var c message.Session
+		invalid, err := decodeSession(&c, e, "")
 		if err != nil || invalid != nil || !c.HasCommand() {
 			return command, false, err
 		}

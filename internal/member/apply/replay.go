@@ -52,7 +52,7 @@ func (a *Applier) ResultsAfter(covered raft.Index) (table []byte, ok bool) {
 	}
 	for e := a.sessions.order.Front(); e != nil; e = e.Next() {
 		for _, answer := range e.Value.(*session).answers {
-			if answer.at.Index > covered && len(answer.result.encoded) > 0 {
+			if answer.at.Index > covered && len(answer.result.encoding()) > 0 {
 				return a.sessions.encode(), true
 			}
 		}

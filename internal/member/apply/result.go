@@ -13,7 +13,11 @@ import (
 // A value that can't be encoded losslessly is cached as it is. It is lost if it is modified or the member restarts. An
 // error is cached in both forms, so that a prompt retry gets the very same error.
 type result struct {
-	encoded []byte // nil if the value has no encoding
+	// encoded is nil if the value has no encoding, or if short has it. See [result.encoding].
+	encoded []byte
+	// short has an encoding of shortBytes bytes. So a number or a flag needs no allocation.
+	short      [15]byte
+	shortBytes uint8
 	// live holds the command's result as a Go value, if it is an error or can't be encoded losslessly. If this field
 	// and the encoding are both nil, the result is no longer available.
 	live *live
@@ -51,14 +55,15 @@ const (
 
 // resultOf converts a value into a stored result.
 func resultOf(value any) (result, Loss) {
-	if b := encodeBasic(value); b != nil {
-		return result{encoded: b}, Loss{}
+	var r result
+	if r.setBasic(value) {
+		return r, Loss{}
 	}
 	t, was := resultTypeOf(reflect.TypeOf(value)), fingerprintOf(value)
 	if was.huge {
 		return result{}, lossOfValue(t, was)
 	}
-	r := result{encoded: t.encode(value, was)}
+	r.encoded = t.encode(value, was)
 	refusal, isError := value.(error)
 	if isError || r.encoded == nil {
 		r.live = &live{value, was}
@@ -79,34 +84,57 @@ func resultOf(value any) (result, Loss) {
 	return r, Loss{}
 }
 
-// encodeBasic encodes the common types without gob, which is slower. It returns nil for any other type.
-func encodeBasic(value any) []byte {
-	number := func(kind byte, n uint64) []byte {
-		return binary.LittleEndian.AppendUint64(append(make([]byte, 0, 9), kind), n)
-	}
+// setBasic encodes the common types without gob, which is slower. It returns false for any other type.
+func (r *result) setBasic(value any) bool {
 	switch v := value.(type) {
 	case nil:
-		return []byte{resultNil}
+		setEncoding(r, resultNil, "")
 	case bool:
 		if v {
-			return []byte{resultTrue}
+			setEncoding(r, resultTrue, "")
+		} else {
+			setEncoding(r, resultFalse, "")
 		}
-		return []byte{resultFalse}
 	case int:
-		return number(resultInt, uint64(v))
+		r.setNumber(resultInt, uint64(v))
 	case int64:
-		return number(resultInt64, uint64(v))
+		r.setNumber(resultInt64, uint64(v))
 	case uint64:
-		return number(resultUint64, v)
+		r.setNumber(resultUint64, v)
 	case string:
-		return append([]byte{resultString}, v...)
+		setEncoding(r, resultString, v)
 	case []byte:
 		if v == nil {
-			return []byte{resultNilBytes}
+			setEncoding(r, resultNilBytes, "")
+		} else {
+			setEncoding(r, resultBytes, v)
 		}
-		return append([]byte{resultBytes}, v...)
+	default:
+		return false
 	}
-	return nil
+	return true
+}
+
+func (r *result) setNumber(kind byte, n uint64) {
+	r.short[0], r.shortBytes = kind, 9
+	binary.LittleEndian.PutUint64(r.short[1:], n)
+}
+
+func setEncoding[T string | []byte](r *result, kind byte, data T) {
+	if len(data) >= len(r.short) {
+		r.encoded = append([]byte{kind}, data...)
+		return
+	}
+	r.short[0], r.shortBytes = kind, uint8(1+len(data))
+	copy(r.short[1:], data)
+}
+
+// encoding returns the stored form of the result, which is empty if there is none. It may share r's memory.
+func (r *result) encoding() []byte {
+	if r.shortBytes > 0 {
+		return r.short[:r.shortBytes]
+	}
+	return r.encoded
 }
 
 // bytes estimates the result's memory use, which counts towards the limit maxResultBytes.
@@ -114,7 +142,7 @@ func (r *result) bytes() int {
 	if r.live != nil {
 		return max(liveBytes, r.live.was.bytes+len(r.encoded))
 	}
-	return len(r.encoded)
+	return len(r.encoding())
 }
 
 // value returns the result, or an error that wraps [ErrNoResult].
@@ -122,10 +150,11 @@ func (r *result) value() (any, error) {
 	if r.live != nil && fingerprintOf(r.live.value) == r.live.was {
 		return r.live.value, nil
 	}
-	if len(r.encoded) == 0 {
+	encoding := r.encoding()
+	if len(encoding) == 0 {
 		return nil, ErrNoResult
 	}
-	kind, b := r.encoded[0], r.encoded[1:]
+	kind, b := encoding[0], encoding[1:]
 	switch {
 	case kind == resultNil && len(b) == 0:
 		return nil, nil

@@ -167,7 +167,7 @@ func TestStreamsAgreeWithNewEncoders(t *testing.T) {
 		}
 		for range 20 {
 			value := randomValue(r, typ).Interface()
-			if encodeBasic(value) != nil {
+			if new(result).setBasic(value) {
 				continue
 			}
 			was, resultType := fingerprintOf(value), resultTypeOf(reflect.TypeOf(value))

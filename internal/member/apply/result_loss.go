@@ -3,6 +3,9 @@ package apply
 import (
 	"fmt"
 	"reflect"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // Loss says why a retry may not get the result of a command. The zero value means that the result is stored.
@@ -55,11 +58,14 @@ func Stored(value any) (again any, loss Loss) {
 	return again, loss
 }
 
-// keepResult converts a command's result for the table of sessions and keys, and reports the first loss of each type.
-func (a *Applier) keepResult(value any) result {
+// keepResult stores a command's result in the table of sessions and keys, and reports the first loss of each type.
+func (a *Applier) keepResult(c *message.Session, at raft.LogID, value any) {
+	if a.sessions.appliedBasic(c, at, value) {
+		return
+	}
 	r, loss := resultOf(value)
 	if loss.Type != nil && a.Loses != nil && !resultTypeOf(loss.Type).reported.Swap(true) {
 		a.Loses(loss)
 	}
-	return r
+	a.sessions.applied(c, at, r)
 }

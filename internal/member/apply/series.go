@@ -14,23 +14,25 @@ func isCommand(e *raft.Entry) bool {
 	return e.Kind == raft.EntryCommand || e.Kind == raft.EntrySession
 }
 
-// decodeSession decodes a client session entry. For a corrupt entry, it returns a rejection as its second result, as on
-// every member. An error is fatal, because members with a newer release may be able to apply the entry.
-func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error) {
-	c, err = message.DecodeSession(e.Data)
-	switch {
-	case errors.Is(err, raft.ErrCorrupt):
-		return c, refused(raft.NotAppended, "%w", err), nil
-	case err != nil:
-		return c, nil, fmt.Errorf("apply: entry %d: %w", e.Index, err)
+// decodeSession decodes a client session entry into c. For a corrupt entry, it returns a rejection, as on every member. An
+// error is fatal, because members with a newer release may be able to apply the entry.
+func decodeSession(c *message.Session, e *raft.Entry, likely raft.SessionID) (known *settled, err error) {
+	err = c.Decode(e.Data, likely)
+	if err == nil {
+		return nil, nil
 	}
-	return c, nil, nil
+	*c = message.Session{}
+	if errors.Is(err, raft.ErrCorrupt) {
+		return refused(raft.NotAppended, "%w", err), nil
+	}
+	return nil, fmt.Errorf("apply: entry %d: %w", e.Index, err)
 }
 
 // applySession applies one entry that begins a client session, ends it, or carries one of its commands. It returns
 // false after a fatal error.
 func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
-	c, known, err := decodeSession(e)
+	var c message.Session
+	known, err := decodeSession(&c, e, a.sessions.latestID())
 	if err != nil {
 		a.fault = err
 		return nil, false
@@ -52,7 +54,7 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	if !a.acceptResult(e.Index, value) {
 		return nil, false
 	}
-	a.sessions.applied(&c, e.ID(), a.keepResult(value))
+	a.keepResult(&c, e.ID(), value)
 	return value, true
 }
 
@@ -91,7 +93,8 @@ func (s *series) reset() {
 // admit adds a client session entry to the next batch for ApplyBatch. It returns false if the entry can't be decoded,
 // or repeats a command in the same batch.
 func (a *Applier) admit(position int, e *raft.Entry) bool {
-	c, known, err := decodeSession(e)
+	var c message.Session
+	known, err := decodeSession(&c, e, a.sessions.latestID())
 	switch {
 	case position > 0 && (err != nil || a.sessions.applying(&c)):
 		// End the batch before this entry. Either the entry can't be decoded, or it is a retry that needs the result of
@@ -153,7 +156,7 @@ func (a *Applier) finishSeries(entries []raft.Entry, waiters []Waiter) {
 		value := a.batch.Result(next)
 		next++
 		if entries[i].Kind == raft.EntrySession {
-			a.sessions.applied(&p.session, entries[i].ID(), a.keepResult(value))
+			a.keepResult(&p.session, entries[i].ID(), value)
 		}
 		a.advance(&entries[i], value, waiters[i])
 	}
@@ -164,7 +167,8 @@ func (a *Applier) finishSeries(entries []raft.Entry, waiters []Waiter) {
 func (a *Applier) answer(w Waiter, at raft.LogID, value any) {
 	s, ok := value.(*settled)
 	if !ok {
-		s = &settled{value: value}
+		a.notify(w, at, value, nil)
+		return
 	}
 	if s.at.Index > 0 {
 		at = s.at

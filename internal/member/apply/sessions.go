@@ -18,7 +18,7 @@ import (
 // sessions.
 type SessionLimits struct {
 	Sessions int
-	// Answers limits how many commands all sessions together remember for deduplication.
+	// Answers limits how many commands all sessions together remember for deduplication. See [session.extra] for those that don't count.
 	Answers int
 	// Keys bounds the table of idempotency keys, which refuses new keys when it is full.
 	Keys keytable.Limits
@@ -30,12 +30,16 @@ const (
 	// SessionWindow limits the outstanding commands of a client session: their sequence numbers must fit into a sliding
 	// window of this size.
 	SessionWindow = 1024
-	// maxResultBytes limits the total size of the stored results. Beyond it, results are dropped, but the sessions stay.
-	maxResultBytes = 16 << 20
-	// keptResultBytes is the total size to which forgetResults reduces the stored results once they exceed maxResultBytes. The
-	// margin keeps that pass over all sessions rare.
-	keptResultBytes = maxResultBytes / 4 * 3
+	// PipelineWindow replaces SessionWindow for the commands with InOrder. One caller needs so many in flight to keep a group busy.
+	PipelineWindow = 8 * SessionWindow
 )
+
+func windowOf(isPipeline bool) uint64 {
+	if isPipeline {
+		return PipelineWindow
+	}
+	return SessionWindow
+}
 
 // ErrNoResult means that a command was applied, and only its result is missing.
 var ErrNoResult = errors.New("the command was applied, but its result is no longer available")
@@ -52,10 +56,13 @@ type sessions struct {
 	limits SessionLimits
 	byID   map[raft.SessionID]*list.Element
 	order  *list.List // holds *session, the least recently used first
-	// answers is the number of applied commands that are remembered for deduplication, over all sessions.
-	answers int
+	// answers is the number of applied commands that are remembered for deduplication, over all sessions. extraAnswers is the part of
+	// that number which [session.extra] returns.
+	answers, extraAnswers int
 	// bytes is the total size of the command results stored in all sessions.
 	bytes int
+	// extraBytes is the part of bytes that belonged to extra answers when they were last measured.
+	extraBytes int
 	// hadPipeline is true once the log has had a command with InOrder. Every member has then had to understand such commands.
 	hadPipeline bool
 	undo        sessionsUndo
@@ -72,6 +79,8 @@ type session struct {
 	answered uint64
 	// answers records the applied commands that the client may still retry, sorted by sequence number.
 	answers []answer
+	// wide is the array of answers if that is from wideArrays, and otherwise nil.
+	wide *wideArray
 	// keyUsedAt is when the command of an idempotency key's session was applied, at the latest. It is zero if that is unknown.
 	keyUsedAt time.Time
 }
@@ -98,6 +107,22 @@ func refused(o raft.Outcome, format string, args ...any) *settled {
 	return &settled{err: &raft.Error{Op: "apply", Outcome: o, Err: fmt.Errorf(format, args...)}}
 }
 
+// latestID returns the ID of the most recently used session, or "". In a pipeline, the next entry has that ID too.
+func (t *sessions) latestID() raft.SessionID {
+	if e := t.order.Back(); e != nil {
+		return e.Value.(*session).id
+	}
+	return ""
+}
+
+// lookUp returns the session's element of t.order, or nil.
+func (t *sessions) lookUp(id raft.SessionID) *list.Element {
+	if id == t.latestID() {
+		return t.order.Back()
+	}
+	return t.byID[id]
+}
+
 func (s *session) find(number uint64) (i int, found bool) {
 	// A pipeline asks for its last command, or for the next one.
 	if n := len(s.answers); n > 0 && s.answers[n-1].number <= number {
@@ -106,6 +131,12 @@ func (s *session) find(number uint64) (i int, found bool) {
 		}
 		return n, false
 	}
+	// The commands of a pipeline have consecutive numbers.
+	if n := len(s.answers); n > 0 {
+		if i := number - s.answers[0].number; i < uint64(n) && s.answers[i].number == number {
+			return int(i), true
+		}
+	}
 	return slices.BinarySearchFunc(s.answers, number, func(a answer, n uint64) int {
 		return cmp.Compare(a.number, n)
 	})
@@ -113,7 +144,7 @@ func (s *session) find(number uint64) (i int, found bool) {
 
 // applying reports whether c is a retry of a command that is in the current batch, and so has no result yet.
 func (t *sessions) applying(c *message.Session) bool {
-	e := t.byID[c.ID]
+	e := t.lookUp(c.ID)
 	if c.Op == message.SessionKeyed {
 		return t.keys.applying(c) || (e != nil && t.applying(c.InSession()))
 	}
@@ -129,7 +160,7 @@ func (t *sessions) applying(c *message.Session) bool {
 // if the state machine is not needed, as for a duplicate command. If it returns nil, the caller must apply the command,
 // and store the result with [sessions.applied].
 func (t *sessions) take(c *message.Session) *settled {
-	e := t.byID[c.ID]
+	e := t.lookUp(c.ID)
 	t.hadPipeline = t.hadPipeline || c.InOrder
 	switch {
 	case c.Op == message.SessionBegin:
@@ -166,13 +197,12 @@ func (t *sessions) take(c *message.Session) *settled {
 	case c.Number <= s.answered:
 		return refused(raft.Unknown, "%w: command %d came after a later one, which said that all before "+
 			"it were answered; send one after the other", raft.ErrSessionExpired, c.Number)
-	case c.Number-s.answered > SessionWindow:
+	case c.Number-s.answered > windowOf(c.InOrder):
 		return refused(raft.NotAppended, "%w: command %d of the session is too far ahead, because command %d has no answer",
 			raft.ErrBusy, c.Number, s.answered+1)
 	}
-	s.answers = slices.Insert(s.answers, i, answer{number: c.Number, sum: sum})
-	t.answers++
-	for t.answers > t.limits.Answers && t.order.Front() != e {
+	t.insert(s, i, c.Number, sum)
+	for t.answers-t.extraAnswers > t.limits.Answers && t.order.Front() != e {
 		t.remove(t.order.Front())
 	}
 	return nil
@@ -214,97 +244,44 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	if c.Op == message.SessionKeyed {
 		c = c.InSession()
 	}
-	e := t.byID[c.ID]
+	if a := t.answerTo(c); a != nil {
+		a.result = r
+		t.noteResult(a, at)
+	}
+}
+
+// appliedBasic is [sessions.applied] for most commands of sessions, whose result it encodes in place. It returns false for the others.
+func (t *sessions) appliedBasic(c *message.Session, at raft.LogID, value any) bool {
+	if c.Op != message.SessionCommand {
+		return false
+	}
+	a := t.answerTo(c)
+	if a == nil || a.at.Index != 0 || !a.result.setBasic(value) {
+		return false
+	}
+	t.noteResult(a, at)
+	return true
+}
+
+// answerTo returns the record of a command that was just applied. It returns nil if a later entry of the same batch has removed the
+// session, or has declared that the client won't retry the command.
+func (t *sessions) answerTo(c *message.Session) *answer {
+	e := t.lookUp(c.ID)
 	if e == nil {
-		// A later entry of the same batch has removed the session, so there is nowhere to store the result.
-		return
+		return nil
 	}
 	s := e.Value.(*session)
-	i, found := s.find(c.Number)
-	if !found {
-		// Drop the result. The client has already declared, in a later entry of this batch, that it won't retry the
-		// command.
-		return
+	if i, found := s.find(c.Number); found {
+		return &s.answers[i]
 	}
-	a := &s.answers[i]
-	a.at, a.result = at, r
+	return nil
+}
+
+// noteResult completes an answer whose result has been set.
+func (t *sessions) noteResult(a *answer, at raft.LogID) {
+	a.at = at
 	t.bytes += a.result.bytes()
-	if t.bytes > maxResultBytes {
-		t.forgetResults()
-	}
-}
-
-// forgetResults reduces the stored results to keptResultBytes. A session whose results fit into its fair share of that room keeps
-// them. Of the other sessions, the least recently used lose their results first.
-func (t *sessions) forgetResults() {
-	// An error takes far more room as a Go value than in its stored form, which is enough for a retry.
-	for e := t.order.Front(); e != nil; e = e.Next() {
-		answers := e.Value.(*session).answers
-		for i := range answers {
-			if r := &answers[i].result; r.live != nil && r.encoded != nil {
-				t.bytes -= r.bytes() - len(r.encoded)
-				r.live = nil
-			}
-		}
-	}
-	share := t.fairShare()
-	for e := t.order.Front(); e != nil && t.bytes > keptResultBytes; e = e.Next() {
-		if s := e.Value.(*session); s.resultBytes() > share {
-			t.forgetResultsOf(s)
-		}
-	}
-}
-
-// fairShare divides keptResultBytes equally among the sessions. What a session does not use goes to the others.
-func (t *sessions) fairShare() int {
-	sizes := make([]int, 0, len(t.byID))
-	for e := t.order.Front(); e != nil; e = e.Next() {
-		sizes = append(sizes, e.Value.(*session).resultBytes())
-	}
-	slices.Sort(sizes)
-	room := keptResultBytes
-	for i, size := range sizes {
-		if share := room / (len(sizes) - i); size > share {
-			return share
-		}
-		room -= size
-	}
-	return keptResultBytes
-}
-
-func (s *session) resultBytes() (total int) {
-	for i := range s.answers {
-		total += s.answers[i].result.bytes()
-	}
-	return total
-}
-
-func (t *sessions) forgetResultsOf(s *session) {
-	for i := range s.answers {
-		t.bytes -= s.answers[i].result.bytes()
-		s.answers[i].result = result{}
-	}
-}
-
-// settle drops the session's stored results up to the given sequence number, because the client will not retry those
-// commands.
-func (t *sessions) settle(s *session, answered uint64) {
-	if answered <= s.answered {
-		return
-	}
-	s.answered = answered
-	n := 0
-	for n < len(s.answers) && s.answers[n].number <= answered {
-		t.bytes -= s.answers[n].result.bytes()
-		s.answers[n] = answer{}
-		n++
-	}
-	if 2*n >= len(s.answers) {
-		s.answers = slices.Delete(s.answers, 0, n) // few remain, so reuse the array
-	} else {
-		s.answers = s.answers[n:]
-	}
-	t.answers -= n
+	t.limitResults()
 }
 
 // add adds a session as the most recently used, and expires the oldest sessions beyond the limit.
@@ -320,8 +297,6 @@ func (t *sessions) remove(e *list.Element) {
 	t.record(e.Value.(*session), e)
 	s := t.order.Remove(e).(*session)
 	delete(t.byID, s.id)
-	t.answers -= len(s.answers)
-	for i := range s.answers {
-		t.bytes -= s.answers[i].result.bytes()
-	}
+	t.count(s, -1)
+	t.bytes -= sizeOfResults(s.answers)
 }

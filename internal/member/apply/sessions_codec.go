@@ -93,8 +93,8 @@ func (t *sessions) encodeSessions() []byte {
 			b = binary.LittleEndian.AppendUint32(b, a.sum)
 			b = binary.AppendUvarint(b, uint64(a.at.Index))
 			b = binary.AppendUvarint(b, uint64(a.at.Term))
-			b = binary.AppendUvarint(b, uint64(len(a.result.encoded)))
-			b = append(b, a.result.encoded...)
+			b = binary.AppendUvarint(b, uint64(len(a.result.encoding())))
+			b = append(b, a.result.encoding()...)
 		}
 	}
 	return b
@@ -126,12 +126,12 @@ func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 			}
 			a.at = raft.LogID{Index: raft.Index(d.number()), Term: raft.Term(d.number())}
 			a.result.encoded = bytes.Clone(d.bytes(d.number()))
-			d.bad = d.bad || a.number <= last || a.number-s.answered > SessionWindow || a.at.Index == 0
+			d.bad = d.bad || a.number <= last || a.number-s.answered > windowOf(t.hadPipeline) || a.at.Index == 0
 			last = a.number
 			s.answers = append(s.answers, a)
 			t.bytes += len(a.result.encoded)
 		}
-		t.answers += len(s.answers)
+		t.count(s, +1)
 		d.bad = d.bad || t.byID[s.id] != nil || len(t.byID) == limits.Sessions
 		t.add(s)
 	}

@@ -8,12 +8,14 @@ import (
 )
 
 // sessionsUndo records what [sessions.take] changes during a trial of commands, or for a batch that may find no room.
+//
+// Invariant: while it records, nothing changes the answers that the originals have. So those need no copy.
 type sessionsUndo struct {
 	// recording is true from begin to commit or rollBack.
 	recording bool
-	// answers and bytes are the totals of the table before the trial.
-	answers, bytes int
-	hadPipeline    bool
+	// answers, extraAnswers and bytes are the totals of the table before the trial.
+	answers, extraAnswers, bytes int
+	hadPipeline                  bool
 	// originals holds the content that each changed session had before the trial.
 	originals map[*session]session
 	moves     []sessionMove
@@ -30,7 +32,7 @@ type sessionMove struct {
 
 // begin makes the table record its changes until commit or rollBack is called.
 func (t *sessions) begin() {
-	t.undo = sessionsUndo{recording: true, answers: t.answers, bytes: t.bytes, hadPipeline: t.hadPipeline}
+	t.undo = sessionsUndo{recording: true, answers: t.answers, extraAnswers: t.extraAnswers, bytes: t.bytes, hadPipeline: t.hadPipeline}
 }
 
 // record must be called before a session is changed, moved or removed. e is nil for a session that is being added.
@@ -38,6 +40,9 @@ func (t *sessions) record(s *session, e *list.Element) {
 	u := &t.undo
 	if !u.recording {
 		return
+	}
+	if n := len(u.moves); n > 0 && u.moves[n-1].session == s {
+		return // undoing that move undoes this one too
 	}
 	move := sessionMove{session: s, listed: e != nil}
 	if e != nil && e.Next() != nil {
@@ -51,11 +56,18 @@ func (t *sessions) record(s *session, e *list.Element) {
 		u.originals = map[*session]session{}
 	}
 	u.originals[s] = *s
-	s.answers = slices.Clone(s.answers)
 }
 
 // commit keeps all changes since begin.
-func (t *sessions) commit() { t.undo = sessionsUndo{} }
+func (t *sessions) commit() {
+	for s, original := range t.undo.originals {
+		clear(original.answers[:countUpTo(original.answers, s.answered)]) // the session may still use that array
+		if original.wide != s.wide {
+			original.wide.recycle()
+		}
+	}
+	t.undo = sessionsUndo{}
+}
 
 // rollBack undoes all changes since begin.
 func (t *sessions) rollBack() {
@@ -76,8 +88,11 @@ func (t *sessions) rollBack() {
 		}
 	}
 	for s, original := range u.originals {
+		if s.wide != original.wide {
+			s.wide.recycle()
+		}
 		*s = original
 	}
 	t.hadPipeline = u.hadPipeline
-	t.answers, t.bytes, t.undo = u.answers, u.bytes, sessionsUndo{}
+	t.answers, t.extraAnswers, t.bytes, t.undo = u.answers, u.extraAnswers, u.bytes, sessionsUndo{}
 }
