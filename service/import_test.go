@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -160,6 +161,29 @@ func TestRetryCompletesAnImport(t *testing.T) {
 	}
 }
 
+func TestEqualRowsStayAPrefix(t *testing.T) {
+	bubble.Run(t, "plain", func(t *testing.T) {
+		g := newImporter(t, "plain")
+		var want []string
+		for seed := range uint64(30) {
+			chance, rows := rand.New(rand.NewPCG(seed, 0)), make([]int, 10)
+			for i := range rows {
+				rows[i] = chance.IntN(2)
+			}
+			submit := func(r *http.Request, i int, done func(node.Result, error)) { g.submitWait(r, rows[i], done) }
+			g.attempt(fmt.Sprint(seed), g.route(len(rows), withoutTimeFor(chance.IntN(8), withoutTimeFor(chance.IntN(20), submit))))
+
+			answer, _ := g.attempt(fmt.Sprint(seed), g.route(len(rows), submit))
+
+			require.Equal(t, http.StatusOK, answer.Code, "seed %d: %s", seed, answer.Body)
+			for _, row := range rows {
+				want = append(want, strconv.Itoa(row))
+			}
+			g.requireRows(strings.Join(want, " "))
+		}
+	})
+}
+
 func TestRouteMayRepeatItsFailedRowsOrSkipOneThatIsTooLarge(t *testing.T) {
 	bubble.Run(t, "repeat", func(t *testing.T) {
 		g := newImporter(t, "plain")
@@ -169,6 +193,17 @@ func TestRouteMayRepeatItsFailedRowsOrSkipOneThatIsTooLarge(t *testing.T) {
 		})
 		require.Equal(t, http.StatusOK, answer.Code, answer.Body.String())
 		g.requireRows("0 1 2 3 4 5")
+	})
+	bubble.Run(t, "repeat with Apply, and go on", func(t *testing.T) {
+		g := newImporter(t, "plain")
+		answer, _ := g.attempt("k", func(w http.ResponseWriter, r *http.Request) {
+			g.route(2, withoutTimeFor(1, g.submitWait))(httptest.NewRecorder(), r)
+			_, err := g.node.Apply(r.Context(), g.encode("1"))
+			require.NoError(t, err)
+			g.route(2, func(r *http.Request, row int, done func(node.Result, error)) { g.submitWait(r, 2+row, done) })(w, r)
+		})
+		require.Equal(t, http.StatusOK, answer.Code, answer.Body.String())
+		g.requireRows("0 1 2 3")
 	})
 	bubble.Run(t, "skip", func(t *testing.T) {
 		g := newImporter(t, "plain")

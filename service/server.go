@@ -66,8 +66,9 @@ type Backend interface {
 // A Server applies all writes with one Idempotency-Key once, and gives each the first result. To that end, it gives that key to
 // each command that has the request's context and no key of its own; see [Key] and [Idempotent]. Such commands go to their
 // group one at a time, even if the route sends them side by side, with [node.Node.SubmitWait] or with [node.Session.Submit]. Once a
-// command of SubmitWait has failed for a passing cause, the later ones fail too, until the route repeats it. So a retry can complete
-// the request. A retry with other commands, or with another Authorization, Cookie or X-Api-Key, fails with raft.ErrKeyReused.
+// command of SubmitWait has failed for a passing cause, the later ones fail too, so that a retry can complete the request. The route
+// may repeat the failed commands in their order. To send new ones afterwards, it must repeat them with Apply. A retry with other
+// commands, or with another Authorization, Cookie or X-Api-Key, fails with raft.ErrKeyReused.
 type Server struct {
 	config   Config
 	url      url.URL // base URL of the admin routes

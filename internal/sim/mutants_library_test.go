@@ -73,7 +73,7 @@ var requestKeyMutants = []mutant{
 	{"request keys: a command gets no key", "internal/routecalls/key.go", [][2]string{{`r.Client.Key != ""`, "false"}}},
 	{"request keys: all commands share a position", "internal/routecalls/key.go", [][2]string{{"t.sequence.position++", ""}}},
 	{"request keys: a row overtakes a failed one", "internal/routecalls/prefix.go", [][2]string{
-		{"case isBehindGap && s.gap.command != turn.command:", "case false:"}}},
+		{"case !isNext:", "case !isNext && false:"}}},
 	{"request keys: a session goes on after a failed row", "internal/engine/calls/pipeline.go", [][2]string{
 		{"\tif s.pipeline.HasFailed() {", "\tif false {"}}},
 }
