@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -252,6 +253,77 @@ func TestPipelineWithoutAQuorumEndsWithItsContext(t *testing.T) {
 		c.net.Heal()
 		p.check(c)
 	})
+}
+
+// The pipeline is wide after its first commands. All of its window is applied, while its member is cut off from the answers.
+func TestWidePipelineGetsEachResultAfterAFault(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemoryCluster(t, 3, nil)
+		c.setLinks(lan)
+		leader, n := c.leader().Status().ID, c.follower()
+		p, ctx := newPipeline(t, n, "a"), within(t, time.Hour)
+		p.submit(ctx, 10_000)
+		p.pending.Wait()
+		c.net.SetLink(string(leader)+":1", string(n.Status().ID)+":1", transport.Link{Drop: 1})
+		began := time.Now()
+
+		p.submit(ctx, 8192)
+		require.Equal(t, began, time.Now(), "no command has waited for room")
+		time.Sleep(3 * electionTimeout)
+		c.net.Partition([]string{string(leader) + ":1"})
+		p.submit(ctx, 100)
+		p.pending.Wait()
+
+		c.net.Heal()
+		c.setLinks(transport.Link{})
+		require.Equal(t, p.sent, p.check(c))
+		require.NoError(t, errors.Join(p.errs...))
+	})
+}
+
+func TestCloseEndsTheSessionAfterItsContext(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newMemoryCluster(t, 3, nil).follower()
+		s := newSession(t, n)
+
+		require.ErrorIs(t, s.Close(within(t, 0)), context.DeadlineExceeded)
+		time.Sleep(electionTimeout)
+
+		_, err := n.Apply(t.Context(), []byte("a"), node.Once(s.ID(), 1))
+		require.ErrorIs(t, err, raft.ErrSessionExpired)
+	})
+}
+
+func TestCallbackThatCallsItsSessionWaitsOnlyUntilItsDeadline(t *testing.T) {
+	t.Parallel()
+	for name, call := range map[string]func(context.Context, *node.Session){
+		"Apply": func(ctx context.Context, s *node.Session) { _, _ = s.Apply(ctx, []byte("b")) },
+		"Submit": func(ctx context.Context, s *node.Session) {
+			for range 2000 {
+				s.Submit(ctx, []byte("b"), nil)
+			}
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			n := newMemoryCluster(t, 3, nil).follower()
+			s, returned := newSession(t, n), make(chan struct{})
+			s.Submit(t.Context(), []byte("first"), nil)
+			s.Submit(t.Context(), []byte("a"), func(node.Result, error) {
+				call(within(t, electionTimeout), s)
+				close(returned)
+			})
+
+			select {
+			case <-returned:
+			case <-time.After(2 * electionTimeout):
+				t.Fatal("the callback hangs")
+			}
+			_, err := n.Apply(within(t, time.Minute), []byte("c"))
+			require.NoError(t, err)
+		})
+	}
 }
 
 func TestRestoreEndsAPipelineWhoseCommandsItUndoes(t *testing.T) {

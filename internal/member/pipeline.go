@@ -19,6 +19,8 @@ import (
 type Pipeline[C PipelineCommand] struct {
 	// Numbers also numbers the unordered commands that precede the pipeline. There must be none after the first Add.
 	Numbers Numbers
+	// HasLargeResults keeps the window small. See [apply.KeyStatus.HasLargeResults].
+	HasLargeResults bool
 	// queue has the commands that [Pipeline.Pop] has yet to return, the oldest first.
 	queue []C
 	// next is the position in queue at which Next resumes.
@@ -68,13 +70,14 @@ func (p *Pipeline[C]) Stall() { p.stalled = true }
 
 // Add appends a command, or returns false if the window is full. After a final failure, the command ends at once.
 func (p *Pipeline[C]) Add(command C) bool {
-	if len(p.queue) >= apply.SessionWindow {
+	window := p.window()
+	if len(p.queue) >= window {
 		return false
 	}
 	c := command.piped()
 	if p.failure != nil {
 		*c = Piped{Outcome: raft.NotAppended, Cause: p.failure, hasEnded: true}
-	} else if number, _, ok := p.Numbers.Next(); ok {
+	} else if number, _, ok := p.Numbers.nextWithin(window); ok {
 		*c = Piped{number: number, tries: Attempts{All: true}}
 	} else {
 		return false
@@ -84,6 +87,17 @@ func (p *Pipeline[C]) Add(command C) bool {
 	}
 	p.queue = append(p.queue, command)
 	return true
+}
+
+// window returns how many commands the pipeline may have. It widens once the first commands have shown that the results are small.
+func (p *Pipeline[C]) window() int {
+	if p.HasFailed() {
+		return 2 * apply.PipelineWindow // so that a caller whose context has ended need not wait for a callback
+	}
+	if p.HasBegun() && p.Numbers.answered >= p.first+apply.SessionWindow && !p.HasLargeResults {
+		return apply.PipelineWindow
+	}
+	return apply.SessionWindow
 }
 
 // AddEnded appends a command that was not sent through the pipeline, so that Pop returns it in its place.

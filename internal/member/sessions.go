@@ -87,8 +87,10 @@ type Numbers struct {
 // Next assigns the sequence number for a new command. It also returns the sequence number up to which all commands have
 // been answered. It returns false if the window of outstanding commands is full; that window limits how many results
 // the group must remember.
-func (n *Numbers) Next() (number, answered uint64, ok bool) {
-	if n.last-n.answered >= apply.SessionWindow {
+func (n *Numbers) Next() (number, answered uint64, ok bool) { return n.nextWithin(apply.SessionWindow) }
+
+func (n *Numbers) nextWithin(window int) (number, answered uint64, ok bool) {
+	if n.last-n.answered >= uint64(window) {
 		return 0, 0, false
 	}
 	n.last++

@@ -75,7 +75,7 @@ var requestKeyMutants = []mutant{
 	{"request keys: a row overtakes a failed one", "internal/routecalls/prefix.go", [][2]string{
 		{"case !isNext:", "case !isNext && false:"}}},
 	{"request keys: a session goes on after a failed row", "internal/engine/calls/pipeline.go", [][2]string{
-		{"\tif s.pipeline.HasFailed() {", "\tif false {"}}},
+		{"isRefused = s.pipeline.HasFailed() &&", "isRefused = false &&"}}},
 }
 
 // keyTurnMutants need a retry that meets only some of its commands, in another order. The tests of package routecalls try every order.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/callerr"
@@ -25,6 +26,10 @@ type pipelineWork struct {
 	bytes int64
 	// isDelivering is true while a goroutine runs callbacks, and isWaking while one has been asked to.
 	isDelivering, isWaking bool
+	// isSending is true while a goroutine proposes commands. Only one does, so that they keep their order. It closes allSent, which is
+	// nil unless a caller waits.
+	isSending bool
+	allSent   chan struct{}
 	// isRecovering is true while the goroutine of [Session.recover] runs. retried is the command that it retries, or nil.
 	isRecovering bool
 	retried      *submitted
@@ -48,6 +53,8 @@ type submitted struct {
 	// invalid is the error of the command's options.
 	invalid error
 	done    Callback
+	// isShared is set if anything but the pipeline and one attempt may refer to the command, so that it can't be reused.
+	isShared bool
 
 	// header belongs to the latest attempt. So do result and err.
 	header message.Session
@@ -57,22 +64,36 @@ type submitted struct {
 
 // Submit implements node.Session.Submit. The caller passes any error from validating the options.
 func (s *Session) Submit(ctx context.Context, cmd []byte, done Callback, o CommandOptions, invalid error) {
-	s.submit(&submitted{session: s, ctx: ctx, command: bytes.Clone(cmd), options: o, invalid: invalid, done: done})
+	c := spareCommands.Get().(*submitted)
+	c.session, c.ctx, c.command, c.options, c.invalid, c.done = s, ctx, append(c.command, cmd...), o, invalid, done
+	s.submit(c)
+}
+
+// spareCommands has commands that are zero, except for the capacity of their buffers.
+var spareCommands = sync.Pool{New: func() any { return new(submitted) }}
+
+// recycle lets a later Submit reuse a command whose callback has returned, if its only attempt has succeeded.
+func (c *submitted) recycle() {
+	if c.isShared || c.Cause != nil || cap(c.command) > maxKeptCommand {
+		return
+	}
+	*c = submitted{command: c.command[:0]}
+	spareCommands.Put(c)
 }
 
 func (s *Session) submit(c *submitted) {
+	ctx := c.ctx // c may be reused as soon as s.mu is released
 	s.mu.Lock()
 	if !s.pipeline.HasBegun() && !s.proposer.keys.HadPipeline() {
 		s.pipeline.Stall() // so that [Session.applyAlone] checks the members first
 	}
-	s.awaitTurn(c.ctx, func() bool { return s.add(c) })
+	s.awaitTurn(ctx, func() bool { return s.add(c) })
 	s.watchOldest()
-	s.unlockAndWake()
-	s.send(c.ctx)
+	s.sendAndUnlock(ctx)
 }
 
 // awaitTurn waits until isReady returns true, which it must do for an empty pipeline. If ctx ends first, the pipeline fails, which
-// soon empties it. awaitTurn requires s.mu, and releases that lock meanwhile.
+// makes room. awaitTurn requires s.mu, and releases that lock meanwhile.
 func (s *Session) awaitTurn(ctx context.Context, isReady func() bool) {
 	s.isOrdered = true
 	for !isReady() {
@@ -89,13 +110,15 @@ func (s *Session) awaitTurn(ctx context.Context, isReady func() bool) {
 // check its order, so SubmitBy waits for the earlier commands, and then for apply. refusal returns an error if the value of a
 // result shows that the command has not run.
 func (s *Session) SubmitBy(ctx context.Context, apply func() (Result, error), refusal func(value any) error, done Callback) {
-	c := &submitted{ctx: ctx, done: done}
-	isEmpty := func() bool { return s.pipeline.Len() == 0 }
+	c := &submitted{ctx: ctx, done: done, isShared: true}
 	s.mu.Lock()
 	defer s.unlockAndWake()
-	s.awaitTurn(ctx, isEmpty)
-	if s.pipeline.HasFailed() {
-		s.pipeline.Add(c)
+	isRefused := false
+	s.awaitTurn(ctx, func() bool {
+		isRefused = s.pipeline.HasFailed() && s.add(c)
+		return isRefused || s.pipeline.Len() == 0
+	})
+	if isRefused {
 		return
 	}
 	func() {
@@ -120,7 +143,12 @@ func (s *Session) IsOrdered() bool {
 
 // add requires s.mu, and returns false if there is no room.
 func (s *Session) add(c *submitted) bool {
+	if s.pipeline.HasFailed() {
+		c.command = nil
+		return s.pipeline.Add(c)
+	}
 	size := int64(len(c.command))
+	s.pipeline.HasLargeResults = s.proposer.keys.HasLargeResults()
 	if (s.bytes > 0 && s.bytes+size > s.proposer.opts.MaxPendingBytes) || !s.pipeline.Add(c) {
 		return false
 	}
@@ -128,14 +156,30 @@ func (s *Session) add(c *submitted) bool {
 	return true
 }
 
-// applyInOrder submits a command, and waits for its callback.
+// applyInOrder submits a command, and waits for its callback. Once ctx has ended, it no longer waits for the callbacks of earlier commands.
 func (s *Session) applyInOrder(ctx context.Context, cmd []byte, o CommandOptions) (Result, error) {
 	ended := make(closeWhenDone)
-	c := &submitted{session: s, ctx: ctx, command: bytes.Clone(cmd), options: o, done: ended}
+	c := &submitted{session: s, ctx: ctx, command: bytes.Clone(cmd), options: o, done: ended, isShared: true}
 	// An earlier command may have a later deadline.
 	defer context.AfterFunc(ctx, func() { s.giveUp(c) })()
 	s.submit(c)
-	<-ended
+	select {
+	case <-ended:
+	case <-ctx.Done():
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for !c.HasEnded() {
+		_ = s.awaitRoom(context.Background()) // that context never ends, but giveUp or the retry ends the command
+	}
+	return s.answerTo(c)
+}
+
+// answerTo returns what the caller of a command is told. The command must have ended.
+func (s *Session) answerTo(c *submitted) (Result, error) {
+	if c.Cause != nil {
+		return Result{}, s.proposer.env.Wrap("apply", c.Outcome, c.Cause)
+	}
 	return c.result, c.err
 }
 
@@ -144,37 +188,44 @@ type closeWhenDone chan struct{}
 // Done implements [Callback].
 func (c closeWhenDone) Done(Result, error) { close(c) }
 
-// send proposes the commands that may go now. It blocks while the member has no room for them.
-func (s *Session) send(ctx context.Context) {
-	if !s.becomeSender(ctx) {
-		return // the holder of the token sends the command, or else the end of ctx fails the pipeline
+// sendAndUnlock proposes the commands that may go now. It blocks while the member has no room for them.
+func (s *Session) sendAndUnlock(ctx context.Context) {
+	if s.isSending {
+		s.awaitSenderAndUnlock(ctx)
+		return
 	}
-	defer func() { s.sender <- struct{}{} }()
-	for {
-		s.mu.Lock()
-		c, ok := s.pipeline.Next()
-		if !ok {
-			s.mu.Unlock()
-			return
+	s.isSending = true
+	returned := false
+	defer func() {
+		if !returned { // a callback has called runtime.Goexit, or the state machine has panicked
+			s.mu.Lock()
 		}
+		s.isSending = false
+		if s.allSent != nil {
+			close(s.allSent)
+			s.allSent = nil
+		}
+		s.unlockAndWake()
+	}()
+	for c, ok := s.pipeline.Next(); ok; c, ok = s.pipeline.Next() {
 		ctx, o := s.prepare(c)
 		s.mu.Unlock()
 		s.proposer.SubmitWait(ctx, c.command, c, o, c.invalid)
+		s.mu.Lock()
 	}
+	returned = true
 }
 
-// becomeSender takes the token of s.sender, unless ctx ends first.
-func (s *Session) becomeSender(ctx context.Context) bool {
-	select {
-	case <-s.sender: // this is much cheaper than a select with two channels
-		return true
-	default:
+// awaitSenderAndUnlock waits until another goroutine has proposed all commands that may go, or until ctx ends.
+func (s *Session) awaitSenderAndUnlock(ctx context.Context) {
+	if s.allSent == nil {
+		s.allSent = make(chan struct{})
 	}
+	allSent := s.allSent
+	s.unlockAndWake()
 	select {
-	case <-s.sender:
-		return true
+	case <-allSent:
 	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -209,6 +260,7 @@ func (c *submitted) Done(result Result, err error) {
 	s.mu.Lock()
 	if !c.HasEnded() {
 		c.result, c.err = result, err
+		c.isShared = c.isShared || err != nil
 		s.pipeline.Tried(c, outcomeOf(err), callerr.CauseOf(err))
 	}
 	s.advanceAndUnlock()
@@ -225,6 +277,7 @@ func outcomeOf(err error) raft.Outcome {
 func (s *Session) advanceAndUnlock() {
 	s.startRecovery()
 	if s.isDelivering {
+		s.notifyRoom() // see [Session.applyInOrder]
 		s.mu.Unlock()
 		return
 	}
@@ -242,10 +295,8 @@ func (s *Session) advanceAndUnlock() {
 	for c, ok := s.pipeline.Pop(); ok; c, ok = s.pipeline.Pop() {
 		s.bytes -= int64(len(c.command))
 		s.mu.Unlock()
-		if c.Cause != nil {
-			c.result, c.err = Result{}, s.proposer.env.Wrap("apply", c.Outcome, c.Cause)
-		}
-		c.done.Done(s.proposer.Counted(c.result, c.err))
+		c.done.Done(s.proposer.Counted(s.answerTo(c)))
+		c.recycle()
 		s.mu.Lock()
 	}
 	returned = true
@@ -305,7 +356,7 @@ func (s *Session) recover() {
 			returned = true
 			return
 		}
-		s.retried = c
+		s.retried, c.isShared = c, true
 		ctx, o := s.prepare(c)
 		// Only the first command of a group's first pipeline gets here without a failed attempt.
 		isUnchecked := !o.Session.InOrder && c.err == nil
@@ -322,7 +373,8 @@ func (s *Session) recover() {
 		s.mu.Unlock()
 		// Run the callbacks here, because the member's stop waits for this goroutine.
 		s.proposer.callBack(wakeUp{s}, Result{}, nil, 0)
-		s.send(context.Background())
+		s.mu.Lock()
+		s.sendAndUnlock(context.Background())
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
@@ -20,8 +21,6 @@ type Session struct {
 	proposer *Proposer
 	leader   Leader
 	id       raft.SessionID
-	// sender has one token. Its holder proposes the commands of the pipeline, so that they keep their order.
-	sender chan struct{}
 
 	mu       sync.Mutex
 	pipeline member.Pipeline[*submitted]
@@ -35,9 +34,7 @@ var errClosed = fmt.Errorf("%w: it was closed", raft.ErrSessionExpired)
 
 // NewSession returns the client's side of a session that has begun.
 func (p *Proposer) NewSession(id raft.SessionID, leader Leader) *Session {
-	s := &Session{proposer: p, leader: leader, id: id, sender: make(chan struct{}, 1)}
-	s.sender <- struct{}{}
-	return s
+	return &Session{proposer: p, leader: leader, id: id}
 }
 
 // ID returns the session's ID.
@@ -125,4 +122,17 @@ func (s *Session) Close(ctx context.Context) {
 	}
 	s.closed = true
 	s.fail(nil, errClosed)
+}
+
+// endPatience limits the attempts of [Session.EndLater]. They also stop with the member.
+const endPatience = time.Minute
+
+// EndLater ends the session in the background, so that it takes no room from the others after its caller has left.
+func (s *Session) EndLater() {
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), endPatience)
+		defer cancel()
+		end := CommandOptions{Session: &message.Session{Op: message.SessionEnd, ID: s.id}}
+		_, _ = s.proposer.Apply(ctx, nil, end, member.Attempts{All: true}) // after a failure, the session expires in its turn
+	}()
 }

@@ -218,7 +218,7 @@ func (j *judge) judgeApply(id raft.PeerID, applied raft.Index, lag observe.Lag) 
 	switch {
 	case lag.Stalled >= j.patience:
 		j.problem(id, Stalled, "has applied nothing for %v, and is at entry %d of %d: unless it "+
-			"restores a snapshot, look at its state machine", rounded(lag.Stalled), applied,
+			"restores a snapshot, look at its state machine and the callbacks of Submit", rounded(lag.Stalled), applied,
 			j.Status.Committed)
 	case j.lags(lag):
 		j.problem(id, Behind, "has applied %d of %d entries: wait until it has caught up", applied,
