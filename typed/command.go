@@ -63,7 +63,8 @@ func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOp
 }
 
 // Encode returns the command as bytes, for use with rafttest.WithCommands, node.Node.Submit, or node.Node.Apply. It
-// panics if arg can't be encoded, for example because it is cyclic, or if it is given an option other than [Key].
+// panics if arg can't be encoded, for example because it is cyclic, or if it is given an option other than [Key] or
+// [ExpiringKey].
 func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
 	return c.method.mustEncode(&arg, merged(opts))
 }

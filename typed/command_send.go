@@ -226,6 +226,7 @@ func (m *method) mustEncode(arg any, o DoOption) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("typed: %q: %v", m.name, err))
 	}
+	c.Expires = o.expires
 	return c.Encode()
 }
 

@@ -57,8 +57,7 @@ var warnedOfKey atomic.Bool
 // does not run. It fails with the outcome raft.Unknown, because an earlier attempt may have run. So a wrong clock or a
 // delay can make a command fail, but never makes it run twice.
 //
-// The option acts as a plain [Key] if the expiry is zero, or is roughly an hour or more away. It also does so in
-// [CommandOf.Encode].
+// The option acts as a plain [Key] if the expiry is zero, or is roughly an hour or more away.
 func ExpiringKey(key string, expires time.Time) DoOption {
 	o := Key(key)
 	if key != "" && !expires.IsZero() {
