@@ -3,6 +3,7 @@ package compat
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -77,10 +78,20 @@ func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("to run it again: JRAFT_LONG=1 go -C test test ./compat -run %s", t.Name())
+			t.Logf("to run it again: JRAFT_LONG=1 go -C test test ./compat -run '^%s$'%s", t.Name(), ownFlags())
 		}
 	})
 	return processes
+}
+
+// ownFlags returns the flags of this package that were set, each after a space.
+func ownFlags() (all string) {
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") {
+			all += fmt.Sprintf(" -%s=%s", f.Name, f.Value)
+		}
+	})
+	return all
 }
 
 func (p *process) String() string { return p.id + " (" + p.version.name + ")" }

@@ -171,8 +171,9 @@ func (g *keyless) requireOnce(name string) {
 }
 
 type ledger struct {
-	Counts map[string]int
-	Slips  int
+	Counts  map[string]int
+	Indexes map[string]int
+	Slips   int
 }
 
 func (g *keyless) ledger(m *member) (l ledger) {

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"crypto/rand"
+	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,77 +10,81 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLongUpgradeOfBulkRoutes upgrades testdata/keyless and rolls it back, while imports with a failed row await their retries.
-// Beside the last release, a pipeline is refused, and leaves the way back open.
+var (
+	firstSeed    = flag.Uint64("from", 3, "the first seed of TestLongUpgradeOfBulkRoutes")
+	bulkSeeds    = flag.Uint64("bulk-seeds", 1, "how many seeds TestLongUpgradeOfBulkRoutes plays")
+	bulkRestarts = flag.Int("bulk-restarts", 4, "how many upgrades and rollbacks each of those seeds draws after its first two upgrades")
+)
+
+// TestLongUpgradeOfBulkRoutes upgrades and rolls back the members of testdata/keyless, while imports with failed rows await their
+// retries. A seed draws the order of restarts, leaders, failing rows and retries. Beside the last release, a pipeline without a
+// key is refused, and leaves the way back open.
 func TestLongUpgradeOfBulkRoutes(t *testing.T) {
 	long(t)
 	old, current := keylessVersions(t)
-	g := startKeyless(t, old, current)
-	a, b, c := g.members[0], g.members[1], g.members[2]
-	for _, m := range []*member{a, b} {
-		// The last release goes on after the failed row, so no retry can be matched.
-		name := g.failImport(m, "0 1 3 4")
-		g.replace(m, current)
-		g.requireRefusal(m, "/imports/"+name, name, "went on after one of its commands had failed")
-		require.Equal(t, "0 1 3 4", g.rows(m, name))
-	}
-	for leader, advice := range map[*member]string{a: "upgrade n3", b: "upgrade n3", c: "upgrade the leader n3"} {
-		g.operate(leader, "transfer", leader.id)
-		g.requireRefusal(a, "/pipelines/refused", "", advice)
-	}
-	require.Empty(t, g.rows(a, "refused"))
+	for i := range *bulkSeeds {
+		t.Run(fmt.Sprint("seed=", *firstSeed+i), func(t *testing.T) {
+			h := newImportHistory(startKeyless(t, old, current), *firstSeed+i)
+			order := h.chance.Perm(len(h.members))
+			h.restartBetweenAttempts(h.members[order[0]])
+			h.restartBetweenAttempts(h.members[order[1]])
+			h.requireNoPipeline(h.members[order[0]], h.members[order[2]])
 
-	g.replace(c, current)
-	for _, m := range g.members {
-		name := g.failImport(m, "0 1")
-		g.replace(m, old)
-		eventually(t, "a retry completes the import", func() error { return g.post(m, "/imports/"+name, name, true) })
-		require.Equal(t, "0 1 2 3 4", g.rows(m, name))
-	}
-	g.compareStates()
+			for range *bulkRestarts {
+				if h.chance.IntN(3) == 0 {
+					h.lead(h.drawMember())
+				}
+				h.restartBetweenAttempts(h.drawMember())
+			}
+			h.finishImports()
+			h.compareStates()
+			t.Logf("%+v", h.seen)
+			if ownFlags() == "" {
+				require.NotContains(t, []int{h.seen.acrossUpgrade, h.seen.acrossRollback, h.seen.unmatched}, 0, "the default seed must reach each case")
+			}
 
+			h.requirePipelinesAfterUpgrade()
+		})
+	}
+}
+
+func (g *keyless) lead(m *member) {
+	g.t.Logf("%v becomes the leader", m)
+	g.operate(m, "transfer", m.id)
+}
+
+// requireNoPipeline requires that each leader refuses a pipeline through an upgraded member, and names the only old one.
+func (g *keyless) requireNoPipeline(upgraded, old *member) {
+	for _, leader := range g.members {
+		advice := "upgrade " + old.id
+		if leader == old {
+			advice = "upgrade the leader " + old.id
+		}
+		g.lead(leader)
+		eventually(g.t, "a pipeline is refused", func() error {
+			err := g.post(upgraded, "/pipelines/refused", "", false)
+			require.Error(g.t, err)
+			if !strings.Contains(err.Error(), advice) {
+				return err
+			}
+			return nil
+		})
+	}
+	require.Empty(g.t, g.ledger(upgraded).rows("refused"))
+}
+
+func (g *keyless) requirePipelinesAfterUpgrade() {
 	for _, m := range g.members {
-		g.replace(m, current)
+		if m.version == g.old {
+			g.replace(m, g.new)
+		}
 	}
 	for _, m := range g.members {
 		var name string
-		eventually(t, "a pipeline succeeds", func() error {
+		eventually(g.t, "a pipeline succeeds", func() error {
 			name = rand.Text()
 			return g.post(m, "/pipelines/"+name, "", false)
 		})
-		require.Equal(t, "0 1 2 3 4", g.rows(m, name))
+		require.Equal(g.t, allRows, g.ledger(m).rows(name))
 	}
-}
-
-// failImport returns the name of an import whose first attempt has had no time for row 2, and has applied the given rows.
-func (g *keyless) failImport(m *member, want string) (name string) {
-	eventually(g.t, "only one row fails", func() error {
-		name = rand.Text()
-		require.Error(g.t, g.post(m, "/imports/"+name+"?fail=2", name, false))
-		if got := g.rows(m, name); got != want {
-			return fmt.Errorf("the rows are %q", got)
-		}
-		return nil
-	})
-	return name
-}
-
-func (g *keyless) requireRefusal(m *member, path, key, text string) {
-	eventually(g.t, "a request is refused", func() error {
-		err := g.post(m, path, key, key != "")
-		require.Error(g.t, err)
-		if !strings.Contains(err.Error(), text) {
-			return err
-		}
-		return nil
-	})
-}
-
-// rows returns the numbers of an import's rows, each as often as it was applied.
-func (g *keyless) rows(m *member, name string) string {
-	counts, rows := g.ledger(m).Counts, ""
-	for i := range 5 {
-		rows += strings.Repeat(fmt.Sprint(i, " "), counts[fmt.Sprint(name, "/", i)])
-	}
-	return strings.TrimSpace(rows)
 }

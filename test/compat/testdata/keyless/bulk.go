@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,14 +19,14 @@ type submitter interface {
 	Submit(context.Context, []byte, func(node.Result, error), ...node.ApplyOption)
 }
 
-// bulkRoutes adds routes that count the five rows name/0 to name/4. The row that the parameter "fail" names has no time.
+// bulkRoutes adds routes that count the five rows name/0 to name/4. The rows whose digits are in the parameter "fail" have no time.
 func bulkRoutes(n *node.Node, count *typed.CommandOf[string, int], mux *http.ServeMux) {
 	submitAll := func(w http.ResponseWriter, r *http.Request, submit func(context.Context, []byte, func(node.Result, error), ...node.ApplyOption)) {
 		var pending sync.WaitGroup
 		errs := make([]error, 5)
 		for i := range errs {
 			patience := time.Minute
-			if r.FormValue("fail") == strconv.Itoa(i) {
+			if strings.Contains(r.FormValue("fail"), strconv.Itoa(i)) {
 				patience = 0
 			}
 			ctx, cancel := context.WithTimeout(r.Context(), patience)

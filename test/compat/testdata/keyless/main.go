@@ -8,6 +8,7 @@ import (
 	"flag"
 	"io"
 	"log"
+	"maps"
 	"net/http"
 	"os"
 	"time"
@@ -22,18 +23,22 @@ import (
 type ledger struct {
 	// Counts says how often each write was applied.
 	Counts typed.Map[string, int]
+	// Indexes has the entry that has last applied each write.
+	Indexes typed.Map[string, raft.Index]
 	// Slips counts the failed commands that were not rolled back.
 	Slips int
 }
 
 type reading struct {
-	Counts map[string]int
-	Slips  int
+	Counts  map[string]int
+	Indexes map[string]raft.Index
+	Slips   int
 }
 
-func (l *ledger) count(_ raft.Entry, write string) (int, error) {
+func (l *ledger) count(e raft.Entry, write string) (int, error) {
 	n, _ := l.Counts.Get(write)
 	l.Counts.Set(write, n+1)
+	l.Indexes.Set(write, e.Index)
 	return n + 1, nil
 }
 
@@ -43,11 +48,7 @@ func (l *ledger) slip(raft.Entry, struct{}) (int, error) {
 }
 
 func (l *ledger) read(struct{}) (reading, error) {
-	r := reading{map[string]int{}, l.Slips}
-	for write, n := range l.Counts.All() {
-		r.Counts[write] = n
-	}
-	return r, nil
+	return reading{maps.Collect(l.Counts.All()), maps.Collect(l.Indexes.All()), l.Slips}, nil
 }
 
 func main() {
