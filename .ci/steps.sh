@@ -373,6 +373,8 @@ step_histories() {
     go test -count=1 -vet=off ./service/grpcservice -run TestHistory -seeds 50 -timeout 0
     JRAFT_LONG=1 go -C test test -count=1 -vet=off ./internal/history -run 'TestHistories|TestLongCrashes' \
         -histories "${HISTORIES:-1000}" -fresh -all-crashes -timeout 0
+    JRAFT_LONG=1 go -C test test -count=1 -vet=off ./compat -run TestLongUpgradeOfBulkRoutes -from "$(date +%s)" -bulk-seeds 20 \
+        -bulk-restarts 20 -timeout 0
 }
 
 step_routine() { cd test && gotest ./routine -run TestYears -years "${YEARS:-500}" -from "$(date +%s)" -timeout 0; }
