@@ -72,9 +72,9 @@ type importHistory struct {
 	*keyless
 	chance  *rand.Rand
 	imports []*bulkImport
-	// seen counts the retries that have added rows on another release than that of the attempt before, and the imports that
-	// no retry can complete.
-	seen struct{ acrossUpgrade, acrossRollback, unmatched int }
+	// seen counts the retries that have added rows on another release than that of the attempt before, the imports that
+	// no retry can complete, and the attempts in which SubmitWait has had to hold back the rows behind a failed one.
+	seen struct{ acrossUpgrade, acrossRollback, unmatched, heldBack int }
 }
 
 func newImportHistory(g *keyless, seed uint64) *importHistory {
@@ -137,6 +137,9 @@ func (h *importHistory) try(i *bulkImport, m *member, failing string, prefersSes
 	i.mayHaveGap = i.mayHaveGap || (err != nil && m.version == h.old)
 	h.checkImports(m)
 
+	if route == "imports" && !i.mayHaveGap && len(failing) == 1 && !strings.HasSuffix(allRows, failing) && !strings.Contains(i.rows, failing) {
+		h.seen.heldBack++
+	}
 	switch {
 	case !isRetry || i.triedOn == m.version || i.rows == before:
 	case m.version == h.new:

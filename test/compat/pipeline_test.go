@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	firstSeed    = flag.Uint64("from", 3, "the first seed of TestLongUpgradeOfBulkRoutes")
+	firstSeed    = flag.Uint64("from", 9, "the first seed of TestLongUpgradeOfBulkRoutes")
 	bulkSeeds    = flag.Uint64("bulk-seeds", 1, "how many seeds TestLongUpgradeOfBulkRoutes plays")
 	bulkRestarts = flag.Int("bulk-restarts", 4, "how many upgrades and rollbacks each of those seeds draws after its first two upgrades")
 )
@@ -40,7 +40,8 @@ func TestLongUpgradeOfBulkRoutes(t *testing.T) {
 			h.compareStates()
 			t.Logf("%+v", h.seen)
 			if ownFlags() == "" {
-				require.NotContains(t, []int{h.seen.acrossUpgrade, h.seen.acrossRollback, h.seen.unmatched}, 0, "the default seed must reach each case")
+				counts := []int{h.seen.acrossUpgrade, h.seen.acrossRollback, h.seen.unmatched, h.seen.heldBack}
+				require.NotContains(t, counts, 0, "the default seed must reach each case")
 			}
 
 			h.requirePipelinesAfterUpgrade()
