@@ -36,18 +36,11 @@ func (c *groupClock) observe(from *member, response *http.Response) {
 		c.offsets = map[*member]time.Duration{}
 	}
 	c.offsets[from] = date.Sub(now)
-	if refused, ok := timeOfRefusal(response); ok {
-		c.refused, c.refusedAt = refused, now
+	if response.StatusCode == http.StatusUnprocessableEntity {
+		if refused, err := http.ParseTime(response.Header.Get(expiresHeader)); err == nil {
+			c.refused, c.refusedAt = refused, now
+		}
 	}
-}
-
-// timeOfRefusal returns the group's time from a response that rejects an idempotency key as expired.
-func timeOfRefusal(response *http.Response) (at time.Time, ok bool) {
-	if response.StatusCode != http.StatusUnprocessableEntity {
-		return time.Time{}, false
-	}
-	at, err := http.ParseTime(response.Header.Get(expiresHeader))
-	return at, err == nil
 }
 
 // keepOnly forgets the clocks of former members.
@@ -57,14 +50,14 @@ func (c *groupClock) keepOnly(members []*member) {
 	maps.DeleteFunc(c.offsets, func(m *member, _ time.Duration) bool { return !slices.Contains(members, m) })
 }
 
-// now estimates the current time on the group's clock. Until a member has responded, known is false, and the
-// estimate is the local time, which may be far off.
+// now estimates the current time on the group's clock. known is false until a member has responded, because the local
+// clock alone may be far off.
 func (c *groupClock) now() (estimate time.Time, known bool) {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.offsets) == 0 {
-		return now.Round(0), false
+		return time.Time{}, false
 	}
 	// The group's clock follows a majority of its members' clocks, so use the median offset. The initial zero stands
 	// for the local clock.

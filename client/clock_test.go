@@ -3,62 +3,45 @@ package client_test
 import (
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
 func (r received) expiry() string { return r.header.Get("Idempotency-Expires") }
 
-// expiredAt refuses a key as a group does whose time is that far ahead of the local clock.
-func expiredAt(ahead time.Duration) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		now := time.Now().Add(ahead).UTC().Format(http.TimeFormat)
-		answer(422, `{"error":"expired","changed":"maybe"}`, "Idempotency-Expires", now)(w, r)
-	}
+// keysFull answers as a group does whose table of keys is full.
+func keysFull(changed string) http.HandlerFunc {
+	return answer(503, `{"error":"full","changed":"`+changed+`"}`, "Raft-Keys-Full", "true", "Retry-After", "1")
 }
 
-func TestTheFirstKeyHasOneExpiryInAllAttempts(t *testing.T) {
-	onNetwork(t, func(t *testing.T, n *network) {
-		n.play(unknown, unknown)
-		n.succeed("POST", "/")
-		seen := n.take()
-		require.Len(t, seen, 3)
-		require.NotEmpty(t, seen[0].expiry())
-		require.Equal(t, seen[0].expiry(), seen[2].expiry())
-	})
-}
-
-func TestAKeyThatWasBornExpiredIsReplaced(t *testing.T) {
-	onNetwork(t, func(t *testing.T, n *network) {
-		n.play(expiredAt(2 * time.Hour))
-		n.succeed("POST", "/")
-		seen := n.take()
-		require.Len(t, seen, 2)
-		require.NotEqual(t, seen[0].key(), seen[1].key())
-		require.Empty(t, seen[1].header.Get("Idempotency-Retry"))
-		expires, err := http.ParseTime(seen[1].expiry())
-		require.NoError(t, err)
-		require.WithinRange(t, expires, time.Now().Add(2*time.Hour), time.Now().Add(2*time.Hour+2*time.Minute))
-	})
-}
-
-func TestAKeyThatMayHaveRunIsNotReplaced(t *testing.T) {
-	// The key expires while the route runs, which may have applied commands by then.
-	outlasts := func(w http.ResponseWriter, r *http.Request) {
-		time.Sleep(8 * time.Second)
-		expiredAt(30*time.Minute-4*time.Second)(w, r)
-	}
+func TestAFirstKeyNeverGetsAnExpiry(t *testing.T) {
 	for name, script := range map[string][]http.HandlerFunc{
-		"after a lost answer":   {unknown, expiredAt(2 * time.Hour)},
-		"outlasted":             {outlasts},
-		"replaced once already": {expiredAt(2 * time.Hour), expiredAt(4 * time.Hour)},
+		"lost answers":               {unknown, unknown},
+		"full after a lost answer":   {unknown, keysFull("no")},
+		"full after another command": {keysFull("maybe")},
+		"another refusal":            {answer(503, `{"error":"no leader","changed":"no"}`, "Retry-After", "1")},
 	} {
 		onNetwork(t, func(t *testing.T, n *network) {
 			n.play(script...)
-			status, _ := n.do(t.Context(), "POST", "/", nil)
-			require.Equal(t, 422, status, name)
-			require.Len(t, n.take(), len(script), name)
+			n.succeed("POST", "/")
+			seen := n.take()
+			require.Len(t, seen, len(script)+1, name)
+			for _, attempt := range seen {
+				require.Equal(t, seen[0].key(), attempt.key(), name)
+				require.Empty(t, attempt.expiry(), name)
+			}
 		})
 	}
+}
+
+func TestAFirstKeyWithoutRoomIsReplacedOnce(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.play(keysFull("no"), keysFull("no"))
+		n.succeed("POST", "/")
+		seen := n.take()
+		require.Len(t, seen, 3)
+		require.NotEqual(t, seen[0].key(), seen[1].key())
+		require.NotEmpty(t, seen[1].expiry())
+		require.Equal(t, []string{seen[1].key(), seen[1].expiry()}, []string{seen[2].key(), seen[2].expiry()})
+	})
 }

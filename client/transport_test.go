@@ -334,7 +334,7 @@ func TestTheExpiryOfAKeyFollowsTheServicesClock(t *testing.T) {
 		// This machine's clock is an hour behind, and that of one member is a day ahead.
 		n.set(withClock(time.Hour), "n1", "n2")
 		n.set(withClock(24*time.Hour), "n3")
-		require.Equal(t, date(30*time.Minute), expiry(), "it does not know the service's time yet")
+		require.Empty(t, expiry(), "it does not know the service's time yet")
 		require.NotEmpty(t, expiry())
 		require.NotEmpty(t, expiry())
 		require.Equal(t, date(time.Hour+life), expiry())

@@ -117,9 +117,20 @@ func TestAFullTableOfLastingKeysNamesTheRemedyAndAdmitsANewClient(t *testing.T) 
 		require.Regexp(t, `Each command takes a key.*Idempotency-Expires`, n.Health().Warnings)
 
 		members := client.New("http://n1")
-		members.Base = routeTransport{t, route}
+		members.Base = dated{routeTransport{t, route}}
 		runs, err := client.Call[[]int](t.Context(), &http.Client{Transport: members}, "POST", "/", nil)
 		require.NoError(t, err)
 		require.Equal(t, []int{3, 4}, runs)
 	})
+}
+
+// dated adds the header Date to each response, as a server of net/http does.
+type dated struct{ http.RoundTripper }
+
+func (d dated) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := d.RoundTripper.RoundTrip(r)
+	if err == nil {
+		response.Header.Set("Date", dateIn(0))
+	}
+	return response, err
 }
