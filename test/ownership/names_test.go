@@ -31,10 +31,11 @@ var excused = map[string][]string{
 	"uses its list only until it returns": {
 		"admin.Client.ChangePeers", "client.New", "grpcclient.New", "grpctransport.ServerCredentials", "rafttest.Group.Crash", "rafttest.Group.Partition", "rafttest.Group.Restart",
 		"rafttest.Group.SlowDisk", "transport.Network.Partition", "typed.Map.Count", "typed.IndexOf.Count",
-		"service.Run", "service.RunCluster", "service.RunMachine",
+		"service.Run", "service.RunCluster", "service.RunMachine", "grpcservice.NewServer",
 	},
 	"builds its result anew from the members' answers, as TestClientStatusBelongsToTheCaller shows": {"admin.Client.Status"},
 	"an option, whose list is used up by the function that takes the option":                        {"admin.WithHosts", "typed.Errors"},
+	"a method of the embedded grpc.Server, which builds its result anew":                            {"grpcservice.Server.GetServiceInfo"},
 	"the program's result, which the library only reads at once": {
 		"*.Options.LookupHost", "*.FS.List", "*transport.WithIdentity",
 	},
