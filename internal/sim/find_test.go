@@ -90,7 +90,7 @@ func TestMutants(t *testing.T) {
 	t.Run("late commands", func(t *testing.T) { failSeeded(t, list, lateRuleMutants, "../routecalls", "LateCommand") })
 	t.Run("late calls", func(t *testing.T) { failSeeded(t, list, lateCallMutants, "../../service", "LateCommand") })
 	t.Run("first keys", func(t *testing.T) {
-		failSeeded(t, list, firstKeyMutants, "../../client", "FirstKey|KeyThatMayHaveRun")
+		failSeeded(t, list, firstKeyMutants, "../../client", "FirstKey")
 	})
 	t.Run("admin", func(t *testing.T) {
 		failSeeded(t, list, adminMutants, "../../admin", "ClientOutcomes|ClientLeavesAnother")

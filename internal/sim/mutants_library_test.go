@@ -115,11 +115,9 @@ var lateCallMutants = []mutant{
 
 // firstKeyMutants concern a Transport that does not know the service's time. The tests of package client must find them.
 var firstKeyMutants = []mutant{
-	{"key expiry: the first key has none", "client/call.go", [][2]string{
-		{"if !c.body.isAtMost(maxExpiringBody) {", "if _, known := c.t.clock.now(); !known {"}}},
-	{"key expiry: a key is replaced after a lost answer", "client/call.go", [][2]string{{"|| c.maybeApplied || response", "|| response"}}},
-	{"key expiry: a key is replaced although its route has outlasted it", "client/call.go", [][2]string{
-		{"refusedAt.Add(-time.Since(began))", "refusedAt"}}},
+	{"key expiry: a first key without room is kept", "client/call.go", [][2]string{{"c.lacksExpiry = !known", "c.lacksExpiry = false"}}},
+	{"key expiry: a first key is replaced after a lost answer", "client/call.go", [][2]string{{"|| c.maybeApplied || !o.unapplied", "|| !o.unapplied"}}},
+	{"key expiry: a first key is replaced after a command", "client/call.go", [][2]string{{"|| !o.unapplied || o.response", "|| o.response"}}},
 }
 
 // retryMutants are defects that the seeded retries of package service must find, with a plain and with a durable state machine.
