@@ -30,9 +30,9 @@ type group struct {
 	channel balancer.ClientConn
 	// links has one link for each given or learned address.
 	links []*link
-	// name is that of the first group that a server has described. The servers of other groups get no calls.
-	name     string
-	isClosed bool
+	// name and life identify the first group that a server has described. The servers of other groups get no calls.
+	name, life string
+	isClosed   bool
 	// changed is closed and replaced when a link has changed.
 	changed chan struct{}
 }

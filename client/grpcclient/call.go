@@ -59,7 +59,7 @@ type attempt struct {
 	isKeyed bool
 	// isUnsent is true if the server has certainly not seen the attempt.
 	isUnsent bool
-	// isAbandoned is true if the client has canceled the attempt, to repeat it on another server.
+	// isAbandoned is true if the client has canceled the attempt, because its server is not well.
 	isAbandoned, hasEnded bool
 }
 
@@ -92,6 +92,9 @@ func (g *group) invoke(
 		end()
 		if err == nil {
 			return nil
+		}
+		if a.isAbandoned && status.Code(err) == codes.Canceled {
+			err = status.Errorf(codes.Unavailable, "%s has not answered", a.link.addr)
 		}
 		o := a.judge(err, trailer)
 		if o.changed == grpcwire.Own {
@@ -160,8 +163,8 @@ func (c *call) awaitLink(ctx context.Context) (*attempt, error) {
 	}
 }
 
-// begin returns the context of an attempt, which ends early if the call can be repeated on a better server. The caller must
-// call end when the attempt has returned.
+// begin returns the context of an attempt, which ends early if the call can be repeated on a better server, or if the member
+// has not kept up with its group for too long. The caller must call end when the attempt has returned.
 func (c *call) begin(ctx context.Context, a *attempt) (_ context.Context, end func()) {
 	g := c.group
 	if a.isKeyed {
@@ -171,24 +174,32 @@ func (c *call) begin(ctx context.Context, a *attempt) (_ context.Context, end fu
 		ctx = metadata.AppendToOutgoingContext(ctx, grpcwire.IsRetry, "1")
 	}
 	ctx = context.WithValue(ctx, attemptKey{g}, a)
-	if !a.isKeyed || c.wentWithoutKey {
+	if !a.isKeyed {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	// A long handler is never cut off while its member is well, or by a short election.
+	waitEnds := c.lastStart
 	var watch *time.Timer
 	watch = time.AfterFunc(c.patience, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		switch {
-		case a.hasEnded, retries.IsLate(c.lastStart):
-		case a.link.rank() < ready && g.best(func(l *link) bool { return l.rank() >= ready }) != nil:
+		if a.hasEnded {
+			return
+		}
+		if a.link.description.Trouble == "" {
+			waitEnds = time.Now().Add(retries.DefaultTime)
+		}
+		mayRepeat := !c.wentWithoutKey && !retries.IsLate(c.lastStart)
+		hasBetter := a.link.rank() < ready && g.best(func(l *link) bool { return l.rank() >= ready }) != nil
+		if (mayRepeat && hasBetter) || time.Now().After(waitEnds) {
 			a.isAbandoned = true
 			cancel()
-		default:
-			watch.Reset(c.patience)
+			return
 		}
+		watch.Reset(c.patience)
 	})
 	return ctx, func() {
 		g.mu.Lock()
@@ -242,7 +253,8 @@ func (c *call) giveUp(ctx context.Context, err, last error) error {
 	}
 	c.group.mu.Lock()
 	defer c.group.mu.Unlock()
-	if !c.group.isClosed && c.group.best(func(l *link) bool { return l.appliesKeys || !c.maybeApplied }) == nil {
+	couldServe := func(l *link) bool { return (l.appliesKeys || !c.maybeApplied) && l.description.Trouble == "" }
+	if !c.group.isClosed && c.group.best(couldServe) == nil {
 		text += "; " + c.group.problems().Error()
 	}
 	return c.fail(ctx, status.Code(err), "%s", text)

@@ -14,6 +14,9 @@
 // So a group can adopt package grpcservice, or drop it, one member at a time. While it does, each address must lead to a single
 // server: a proxy that spreads the calls of one connection would confirm for all of them.
 //
+// An attempt ends when its member has been without a leader, or behind its group, for a minute. On a member that is well,
+// only the call's deadline limits the handler.
+//
 // If a call fails, errors.Is(err, client.ErrNotApplied) says that it has changed nothing. A handler's own status is returned as it
 // is. After any other error the call may have been applied, and the code is never Unavailable.
 //
@@ -28,6 +31,9 @@
 // The connection learns the addresses that members publish with grpcservice.AddrLabel, so it outlasts the members that you
 // have named. It learns only if its TLS verifies servers in the standard way, which excludes plain text and InsecureSkipVerify.
 // A learned host must pass that same verification before it gets any call or credentials.
+//
+// A connection stays with the group that it has found first, even if an address passes to another group of the same name. So
+// make a new connection after the group was created again, as from a backup.
 package grpcclient
 
 import (
@@ -60,7 +66,7 @@ func New(addrs []string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	}
 	for _, addr := range addrs {
 		if err := address.CheckTCP(addr); err != nil {
-			return nil, fmt.Errorf("grpcclient: %w", err)
+			return nil, fmt.Errorf("grpcclient: the address %q is not HOST:PORT: %w", addr, err)
 		}
 	}
 	g := &group{given: slices.Clone(addrs), changed: make(chan struct{})}

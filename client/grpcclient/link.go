@@ -55,13 +55,13 @@ type link struct {
 	description grpcwire.Description
 	// clockOffset is how far the group's clock is ahead of the local wall clock.
 	clockOffset time.Duration
-	// problem is why the last attempt to connect, or the last probe, has failed.
+	// problem is why the last attempt to connect, or the last probe, has failed, or why the server is not ready.
 	problem error
 }
 
 func (l *link) rank() rank {
 	switch d := &l.description; {
-	case !l.hasAnswered, l.appliesKeys && (d.Group == "" || d.Group != l.group.name):
+	case !l.hasAnswered, l.appliesKeys && !l.group.includes(d):
 		return unusable
 	case l.isSilent:
 		return silent
@@ -73,6 +73,11 @@ func (l *link) rank() rank {
 		return leading
 	}
 	return ready
+}
+
+// includes reports whether a server is known to belong to the connection's group. It requires g.mu.
+func (g *group) includes(d *grpcwire.Description) bool {
+	return d.Life != "" && d.Group == g.name && d.Life == g.life
 }
 
 // Build implements balancer.ProducerBuilder. It probes the connection until gRPC calls the returned function.
@@ -103,8 +108,8 @@ func (l *link) probe(ctx context.Context, conn grpc.ClientConnInterface) (pause 
 			l.problem = fmt.Errorf("%s has failed: %w", grpcwire.DescribeMethod, err)
 			return
 		}
-		if g.name == "" {
-			g.name = d.Group
+		if d.Life != "" && (g.life == "" || (g.life == grpcwire.NoLife && d.Group == g.name)) {
+			g.name, g.life = d.Group, d.Life
 		}
 		l.appliesKeys, l.description, l.clockOffset = true, d, d.Now.Sub(time.Now().Round(0))
 		// Whoever can forge a list could name a host for which they have a certificate. And only a client that has verified
@@ -115,8 +120,13 @@ func (l *link) probe(ctx context.Context, conn grpc.ClientConnInterface) (pause 
 		switch {
 		case d.Group == "":
 			l.problem, pause = errors.New("the server has no member, because it has not called Attach yet, or is stopping"), shortProbePause
-		case d.Group != g.name:
-			l.problem = fmt.Errorf("the server belongs to group %q, and not to %q", d.Group, g.name)
+		case d.Life == "":
+			l.problem, pause = errors.New("the member has not joined a group yet, or its group has had no leader yet"), shortProbePause
+		case !g.includes(&d):
+			l.problem = fmt.Errorf("the server belongs to group %q with life ID %s, but this connection has found %q with life ID %s first; "+
+				"if the group was created again, make a new connection, and otherwise correct the addresses", d.Group, d.Life, g.name, g.life)
+		case d.Trouble != "":
+			l.problem, pause = errors.New(d.Trouble), shortProbePause
 		case !d.IsReady:
 			pause = shortProbePause
 		case len(l.description.Members) > 0:

@@ -10,5 +10,6 @@ var grpcMutants = []mutant{
 	{"grpc: a new connection inherits what the old one has shown", "client/grpcclient/balancer.go", [][2]string{
 		{"case l.hasConnected:", "case false:"}}},
 	{"grpc: an unverified server's list is used", "client/grpcclient/link.go", [][2]string{{"if !isVerified {", "if !isVerified && false {"}}},
+	{"grpc: a group is known by its name alone", "client/grpcclient/link.go", [][2]string{{" && d.Life == g.life", ""}}},
 	{"grpc: ByRequest compares the commands", "internal/routecalls/node_keys.go", [][2]string{{"if key.request != nil {", "if false {"}}},
 }

@@ -3,7 +3,9 @@ package grpcservice_test
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +25,8 @@ import (
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/service/grpcservice"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // These tests need both sides, so those of package grpcclient are here too.
@@ -76,6 +80,34 @@ func (w *world) loseFirstAnswer(after func(*process)) {
 	}
 }
 
+// startStranger starts a node that has the names of the member n1, but is the only peer on its own network.
+func (w *world) startStranger(o node.Options) (_ *node.Node, stop func()) {
+	s, link := w.group.Node("n1").Status(), transport.NewNetwork(1).Transport("n1:7000")
+	o.ID, o.Cluster, o.Group, o.Peers = s.ID, s.Cluster, s.Group, []raft.Peer{{ID: s.ID, Addr: "n1:7000"}}
+	o.Dir, o.Transport, o.StateMachine = w.t.TempDir(), link, &tally{counts: map[string]int{}}
+	n, err := node.Start(o)
+	require.NoError(w.t, err)
+	return n, func() { require.NoError(w.t, errors.Join(n.Stop(context.Background()), link.Close())) }
+}
+
+// logBuffer collects a member's log.
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *logBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *logBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
 // token is a credential that changes with each call.
 type token struct{ uses atomic.Int64 }
 
@@ -105,6 +137,59 @@ func TestMembers(t *testing.T) {
 		settle()
 		w.process(addrOf(given)).stop()
 		require.NotEqual(t, given, who(t, conn))
+	})
+	inWorld(t, "another group of the same name gets no call and no retry", func(t *testing.T, w *world) {
+		w.loseFirstAnswer(func(*process) {})
+		w.serveAll()
+		conn := w.dialAll(w.tlsOf("app"))
+		settle()
+		for _, id := range ids {
+			w.process(addrOf(id)).stop()
+		}
+		other, stop := w.startStranger(node.Options{Bootstrap: node.BootstrapIfEmpty})
+		defer stop()
+		w.serveNode("n1", other, true, w.tlsOf("n1"))
+		_, err := call(t.Context(), conn, "One", "a")
+		require.ErrorIs(t, err, client.ErrNotApplied)
+		require.ErrorContains(t, err, "if the group was created again, make a new connection")
+
+		w.serve("n2", true, w.tlsOf("n2"))
+		_, err = call(t.Context(), conn, "One", "b")
+		require.NoError(t, err)
+		_, err = call(t.Context(), w.dial("n1", w.tlsOf("app")), "One", "c")
+		require.NoError(t, err)
+		require.Equal(t, map[string]int{"b": 1, "last": 1}, w.counts())
+		require.Equal(t, map[string]int{"c": 1}, other.StateMachine().(*tally).all())
+	})
+	inWorld(t, "a member without a group gets no call, and its malformed label is logged", func(t *testing.T, w *world) {
+		var log logBuffer
+		empty, stop := w.startStranger(node.Options{Bootstrap: node.BootstrapNever,
+			Labels: map[string]string{grpcservice.AddrLabel: ":9000"}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		defer stop()
+		w.serveNode("n1", empty, true, w.tlsOf("n1"))
+		conn := w.dialAll(w.tlsOf("app"))
+		_, err := call(t.Context(), conn, "Who", "")
+		require.ErrorIs(t, err, client.ErrNotApplied)
+		require.ErrorContains(t, err, "has not joined a group")
+		require.Contains(t, log.String(), "label=grpc-addr value=:9000")
+
+		w.serve("n2", true, w.tlsOf("n2"))
+		require.EqualValues(t, "n2", who(t, conn))
+	})
+	inWorld(t, "a removed member's error does not contradict itself", func(t *testing.T, w *world) {
+		removed := w.follower()
+		_, err := w.group.Node(w.group.Leader()).ChangePeers(t.Context(), node.Remove(removed))
+		require.NoError(t, err)
+		w.serveAll()
+		settle()
+		_, err = call(t.Context(), w.dial(removed, w.tlsOf("app")), "One", "a")
+		require.ErrorIs(t, err, client.ErrNotApplied)
+		require.ErrorContains(t, err, raft.ErrRemoved.Error())
+		require.NotContains(t, err.Error(), "may have been applied")
+	})
+	t.Run("a bad address is named", func(t *testing.T) {
+		_, err := grpcclient.New([]string{"n1:1", " n2:1"})
+		require.ErrorContains(t, err, `" n2:1"`)
 	})
 	inWorld(t, "a client that does not verify servers learns nothing", func(t *testing.T, w *world) {
 		w.serveAll()
@@ -202,6 +287,7 @@ func TestRetries(t *testing.T) {
 		_, err := call(t.Context(), w.dial("n1", w.tlsOf("app")), "Stamp", "a")
 		require.Equal(t, codes.AlreadyExists, status.Code(err))
 		require.ErrorContains(t, err, "grpcservice.ByRequest")
+		require.NotContains(t, err.Error(), " service.")
 		require.NotErrorIs(t, err, client.ErrNotApplied)
 		require.Equal(t, 1, w.counts()["a"])
 	})
@@ -218,6 +304,34 @@ func TestRetries(t *testing.T) {
 		_, err := call(t.Context(), conn, "Slow", "a")
 		require.NoError(t, err)
 		require.EqualValues(t, 1, runs.Load())
+	})
+	inWorld(t, "without a majority, a call ends after a minute, and says why", func(t *testing.T, w *world) {
+		w.serveAll()
+		conn := w.dial("n1", w.tlsOf("app"))
+		settle()
+		w.group.Partition(ids[:1], ids[1:2], ids[2:])
+		defer w.group.Heal()
+		for _, limit := range []time.Duration{time.Hour, 5 * time.Second} {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			begun := time.Now()
+			_, err := call(ctx, conn, "One", "a")
+			require.ErrorContains(t, err, "no leader")
+			require.NotErrorIs(t, err, client.ErrNotApplied)
+			require.Less(t, time.Since(begun), 65*time.Second)
+		}
+	})
+	inWorld(t, "a long handler outlasts a short loss of the majority", func(t *testing.T, w *world) {
+		w.handlers["Long"] = func(context.Context, *node.Node, *wrapperspb.StringValue) (string, error) {
+			time.Sleep(70 * time.Second)
+			w.group.Partition(ids[:1], ids[1:2], ids[2:])
+			time.Sleep(10 * time.Second)
+			w.group.Heal()
+			return "", nil
+		}
+		w.serveAll()
+		_, err := call(t.Context(), w.dial("n1", w.tlsOf("app")), "Long", "")
+		require.NoError(t, err)
 	})
 	inWorld(t, "a lasting refusal and a handler's status are not retried", func(t *testing.T, w *world) {
 		var runs atomic.Int64

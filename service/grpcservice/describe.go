@@ -3,6 +3,7 @@ package grpcservice
 import (
 	"context"
 	"encoding/json"
+	"strconv"
 	"sync"
 	"time"
 
@@ -60,11 +61,20 @@ func (s *Server) describe(ctx context.Context) grpcwire.Description {
 	if n == nil {
 		return grpcwire.Description{}
 	}
-	keepsUp := handle.Open(n).AwaitKeepsUp(ctx, behindLag, behindPatience) == nil
+	trouble := handle.Open(n).AwaitKeepsUp(ctx, behindLag, behindPatience)
 	status := n.Status()
 	c := status.Configuration
 	d := grpcwire.Description{Group: status.Cluster + "/" + string(status.Group), Now: n.Now(),
-		IsReady: keepsUp && !c.IsWitness(status.ID), IsLeader: status.Role == node.Leader}
+		IsReady: trouble == nil && !c.IsWitness(status.ID), IsLeader: status.Role == node.Leader}
+	switch v := handle.Open(n).View(); {
+	case v.Configuration.Life != 0 && !v.Tentative:
+		d.Life = strconv.FormatUint(v.Configuration.Life, 16)
+	case v.Configuration.Life == 0 && trouble == nil:
+		d.Life = grpcwire.NoLife
+	}
+	if trouble != nil {
+		d.Trouble = trouble.Error()
+	}
 	if !d.IsReady {
 		return d // its list may be outdated
 	}

@@ -55,6 +55,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -102,11 +104,22 @@ func NewServer(opts ...grpc.ServerOption) *Server {
 }
 
 // Attach lets calls reach your handlers, which use the member n. Until then, calls and streams fail with Unavailable. So the
-// server may start before the member, as it must if it shares its port with Raft.
+// server may start before the member, as it must if it shares its port with Raft. Attach logs a warning if [AddrLabel] is malformed.
 func (s *Server) Attach(n *node.Node) {
+	if n != nil {
+		checkLabel(n)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.member = n
+}
+
+func checkLabel(n *node.Node) {
+	addr := handle.Open(n).Label(AddrLabel)
+	if err := address.CheckTCP(addr); addr != "" && err != nil {
+		handle.Open(n).Logger().Warn("gRPC clients can't learn this member's address: set the label to HOST:PORT",
+			"label", AddrLabel, "value", addr, "error", err)
+	}
 }
 
 // Drain refuses new calls and streams with Unavailable, and waits until the open unary calls have ended, or until ctx ends.

@@ -33,6 +33,14 @@ var lastingCodes = map[int]codes.Code{
 	http.StatusInsufficientStorage:   codes.ResourceExhausted,
 }
 
+// These texts replace those of the member's errors, whose advice is for package service.
+const (
+	keyReusedText = "the call's key was used for another method, caller or command, which has run. Give each request a key of its own. " +
+		"If this is a retry, read the state instead, and let the handler send the same commands in each attempt, or see grpcservice.ByRequest"
+	keyExpiredText = "the call's key has expired, and an earlier attempt may have run, so read the state. " +
+		"If the handler runs for over a minute, set the metadata " + grpcwire.OwnKey
+)
+
 // failure is the answer to a call that has failed.
 type failure struct {
 	status *status.Status
@@ -72,7 +80,9 @@ func judge(err error, calls routecalls.Summary) failure {
 	}
 	switch {
 	case errors.Is(err, raft.ErrKeyReused):
-		code, text = codes.AlreadyExists, text+". In a gRPC handler, see grpcservice.ByRequest"
+		code, text = codes.AlreadyExists, keyReusedText
+	case errors.Is(err, raft.ErrKeyExpired):
+		code, text = codes.Internal, keyExpiredText
 	case httpStatus == http.StatusUnprocessableEntity:
 		code = codes.Internal
 	case isUnseen:
@@ -99,5 +109,9 @@ func (f failure) send(ctx context.Context) error {
 		trailer.Set(grpcwire.RetryAfter, strconv.FormatInt(f.retryAfter.Milliseconds(), 10))
 	}
 	_ = grpc.SetTrailer(ctx, trailer) // an error means that the client has gone
+	if f.changed != grpcwire.Own && metadata.ValueFromIncomingContext(ctx, grpcwire.GeneratedKey) != nil {
+		// Package grpcclient knows what has come of the earlier attempts, and says so itself.
+		return status.Error(f.status.Code(), strings.ReplaceAll(f.status.Message(), "; "+callerr.ErrKeyUnchecked.Error(), ""))
+	}
 	return f.status.Err()
 }

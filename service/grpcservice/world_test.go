@@ -183,7 +183,12 @@ func (w *world) serveAll() {
 
 // serve replaces a member's server.
 func (w *world) serve(id raft.PeerID, appliesKeys bool, config *tls.Config) *process {
-	n, p := w.group.Node(id), &process{id: id, listener: bufconn.Listen(1 << 20)}
+	return w.serveNode(id, w.group.Node(id), appliesKeys, config)
+}
+
+// serveNode is like serve, for any node.
+func (w *world) serveNode(id raft.PeerID, n *node.Node, appliesKeys bool, config *tls.Config) *process {
+	p := &process{id: id, listener: bufconn.Listen(1 << 20)}
 	opts := []grpc.ServerOption{grpc.Creds(credentials.NewTLS(config)), grpc.ChainUnaryInterceptor(
 		func(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (reply any, err error) {
 			if w.intercept == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Names says whom a certificate is for. The certificate of a client may have any names.
+// Names says whom a certificate is for. It needs an ID and a host. For a client, choose any, such as "app" and "localhost".
 type Names struct {
 	// Cluster is the members' Options.Cluster. It is empty if they set none.
 	Cluster string

@@ -18,14 +18,22 @@ const (
 type Description struct {
 	// Group names the cluster and the group. Group and Now are zero until the server has its member.
 	Group string `json:"group"`
+	// Life tells groups of the same name apart. It is the group's life ID, or NoLife. It is empty until the member knows that ID
+	// to be committed, because the member may still become part of any group.
+	Life string `json:"life"`
 	// Now is the group's time, by which keys expire.
 	Now time.Time `json:"now"`
 	// IsReady is true if the member takes calls, and keeps up with its group.
 	IsReady  bool `json:"ready"`
 	IsLeader bool `json:"leader"`
+	// Trouble says why the member does not keep up with its group. It is empty if the member does.
+	Trouble string `json:"trouble,omitempty"`
 	// Members has the addresses that the members have published. It is empty unless the member is ready.
 	Members []string `json:"members,omitempty"`
 }
+
+// NoLife is the Life of a working group that has no life ID, as while it speaks another library's protocol. It may get one later.
+const NoLife = "none"
 
 // These are the names of a request's metadata.
 const (
