@@ -24,7 +24,8 @@ import (
 // If the members have the label [URLLabel], one address is enough. The client remembers the members that each call finds, so
 // it keeps working after all of Addrs have been replaced. But a group learns a member's label only after it has joined, so
 // replace one member at a time, or add the new ones as learners first. Without the label, Addrs must list all members, and
-// may list future ones. A member or an address that does not answer delays each call by a few seconds.
+// may list future ones. A member or an address that does not answer delays each call by a few seconds, or by half
+// of a short deadline.
 //
 // A client stays with the group that it has found first, even if one of Addrs passes to another group. So outside a cluster,
 // make a new client after the group was created again, as from a backup.

@@ -60,6 +60,10 @@ func (c *Client) retry(ctx context.Context, op string, mayRepeat func(raft.Outco
 	// Members give up a little earlier than the caller, so that their answer still arrives, and tells the outcome.
 	deadline = deadline.Add(-min(remote.GraceTime, max(time.Until(deadline), 0)/10))
 	isLate := func() bool { return ctx.Err() != nil || (hasDeadline && !time.Now().Before(deadline)) }
+	base := c.remote
+	if hasDeadline {
+		base = base.Within(time.Until(deadline))
+	}
 
 	outcome := raft.NotAppended
 	var reported *remote.Failure
@@ -67,7 +71,7 @@ func (c *Client) retry(ctx context.Context, op string, mayRepeat func(raft.Outco
 		if !hasDeadline {
 			deadline = time.Now().Add(maxTime)
 		}
-		r := c.remote.WithDeadline(deadline)
+		r := base.WithDeadline(deadline)
 		err := r.ResolveGroup(ctx)
 		if err == nil {
 			err = try(ctx, r)

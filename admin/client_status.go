@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
+	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/remote"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -28,7 +31,8 @@ type Status struct {
 	// Problems lists the faults of the group and of all members. Before you stop a member, call [Client.WaitHealthy], which
 	// also demands proof that each member works.
 	Problems []node.Finding
-	// Warnings describe conditions that don't make it unsafe to stop a member.
+	// Warnings describe conditions that don't make it unsafe to stop a member. Those of the kind "unasked" name an address that
+	// has not answered, or a label that the client can't follow.
 	Warnings []node.Finding
 }
 
@@ -66,8 +70,14 @@ func (c *Client) Status(ctx context.Context) (s Status, err error) {
 			Group: cmp.Or(r.GroupName(), g.Group), Leader: g.Leader, Term: g.Term, ConfigurationIndex: g.Index,
 			Problems: nodeFindings(g.Problems), Warnings: nodeFindings(g.Warnings),
 		}
+		for _, text := range slices.Concat(v.Notes, v.NoAnswers()) {
+			s.Warnings = append(s.Warnings, node.Finding{Kind: clusterhealth.KindUnasked, Text: text})
+		}
 		if g.Leads() {
 			s.Spare = new(*g.Spare)
+		} else if g.Leader != "" {
+			s.Problems = append(s.Problems, node.Finding{Member: g.Leader, Kind: verdicts.Unconfirmed,
+				Text: "has not answered as the leader, and only the leader knows how the others are: see the warnings, and ask again"})
 		}
 		for _, m := range g.Status.Members {
 			s.Members = append(s.Members, memberOf(g, m))
@@ -98,6 +108,9 @@ func memberOf(g *remote.HostedGroup, m adminjson.Member) Member {
 		if state := own.Status.MemberWith(m.ID).State; m.State == "" || state == adminjson.Failed {
 			m.State = state
 		}
+	}
+	if own == nil && m.ID == g.Leader && m.State == adminjson.Up {
+		m.State = "" // a follower reports its leader as up until its election timeout
 	}
 	out.State = cmp.Or(m.State, "unknown")
 	if m.Witness {

@@ -293,6 +293,52 @@ func TestClientLeavesAMemberThatFreezesDuringARequest(t *testing.T) {
 	})
 }
 
+// freeze lets a member's admin API accept requests, and never answer them.
+func (f *fleet) freeze(host string) {
+	f.setMeddler(func(w http.ResponseWriter, r *http.Request, member http.Handler) {
+		if r.Host == host {
+			<-f.Context().Done()
+			return
+		}
+		member.ServeHTTP(w, r)
+	})
+}
+
+func TestClientMeetsAShortDeadlineBesideAFrozenFollower(t *testing.T) {
+	// The client was given n2, and has learned of n3.
+	for _, frozen := range []string{"n2", "n3"} {
+		withFleet(t, "https", func(f *fleet, c *admin.Client) {
+			f.status(c)
+			f.freeze(frozen)
+			_, err := c.TransferLeadership(f.within(2*time.Second), "n1")
+			require.NoError(f, err)
+			require.NoError(f, c.Backup(f.within(2*time.Second), io.Discard))
+			s, err := c.Status(f.within(2 * time.Second))
+			require.NoError(f, err)
+			require.Contains(f, fmt.Sprint(s.Warnings), "https://"+frozen)
+		})
+	}
+}
+
+func TestClientStatusDoubtsALeaderThatDoesNotAnswer(t *testing.T) {
+	withFleet(t, "https", func(f *fleet, c *admin.Client) {
+		s, _ := f.status(c)
+		require.Empty(f, slices.Concat(s.Problems, s.Warnings))
+		f.freeze("n1")
+		s, members := f.status(c)
+		require.Equal(f, "unknown", members["n1"].State)
+		require.Contains(f, fmt.Sprint(s.Problems), "n1: has not answered")
+	})
+}
+
+func TestClientStatusWarnsOfAMalformedLabel(t *testing.T) {
+	withFleet(t, "htps", func(f *fleet, c *admin.Client) {
+		c.Addrs = []string{"https://n1"}
+		s, _ := f.status(c)
+		require.Contains(f, fmt.Sprint(s.Warnings), "n2 was not asked, because its label admin-url is not a URL")
+	})
+}
+
 func TestClientWaitsForASlowChangeOfAMemberThatAnswers(t *testing.T) {
 	slow.Test(t)
 	withFleet(t, "https", func(f *fleet, c *admin.Client) {

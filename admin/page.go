@@ -14,7 +14,7 @@ import (
 // URLLabel, which is "admin-url", is the key in node.Options.Labels for the URL at which a member has mounted [Handler],
 // such as https://10.0.0.1:8080/raft. With it the page links to the pages of the other members, and
 // raftctl and [Client] find all members from the address of one. They follow a URL only to the host of
-// that member's own address, and send a password there only over HTTPS, or on loopback.
+// that member's own address, and send a password there only over HTTPS, or on loopback if they were given plain HTTP.
 const URLLabel = adminjson.URLLabel
 
 //go:embed page

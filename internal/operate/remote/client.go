@@ -45,7 +45,9 @@ type Client struct {
 	// isWrapped is true if the transport is a program's own, which may add credentials, and may not support httptrace.
 	isWrapped bool
 	deadline  time.Time
-	http      *http.Client
+	// patience is how long [Client.Look] waits for a member's status. Zero means ReadTime.
+	patience time.Duration
+	http     *http.Client
 	// guide is the newest status received from any member. "raftctl top" falls back to the admin URLs in it if the
 	// addresses on the command line stop answering.
 	guide *Replica
@@ -69,6 +71,14 @@ func (c *Client) Deadline() time.Time { return c.deadline }
 func (c *Client) WithDeadline(deadline time.Time) *Client {
 	one := *c
 	one.deadline = deadline
+	return &one
+}
+
+// Within returns a copy of c for a call that has that much time in all. The copy waits for a member's status for at most half
+// of it, so that a frozen member leaves time for the others.
+func (c *Client) Within(d time.Duration) *Client {
+	one := *c
+	one.patience = min(ReadTime, max(d/2, 0))
 	return &one
 }
 

@@ -89,8 +89,8 @@ func (c *Client) finder(v *View, tried map[raft.PeerID]bool) (*Client, map[strin
 // mayFollow returns an error if a member's advertised admin URL (label) is unsafe to contact. The first argument is the
 // URL of the server that reported it.
 //
-// A member could advertise any URL, so the host must match its Raft address. Sending credentials requires HTTPS, except
-// on loopback.
+// A member could advertise any URL, so the host must match its Raft address. All loopback addresses count as one host.
+// Sending credentials requires HTTPS, except from plain HTTP on loopback to the same.
 func mayFollow(from, label, memberAddr string, secret bool) error {
 	u, err := url.Parse(label)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" ||
@@ -105,6 +105,8 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 	switch local := address.IsLoopback(u.Hostname()); {
 	case local && !address.IsLoopback(source.Hostname()):
 		return errors.New("is on the loopback interface of another machine")
+	case secret && source.Scheme == "https" && u.Scheme == "http":
+		return errors.New("points to plain HTTP")
 	case local && address.IsLoopback(host):
 		return nil
 	case !strings.EqualFold(u.Hostname(), host):

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -126,7 +127,7 @@ func (c *Client) Look(ctx context.Context) (*View, error) {
 // askMember fetches a member's status, or returns nil, nil if the process does not have the group. That is no error,
 // because the leader reports any missing member.
 func (c *Client) askMember(ctx context.Context, addr string) (*Host, error) {
-	ctx, cancel := withPatience(ctx, ReadTime)
+	ctx, cancel := withPatience(ctx, cmp.Or(c.patience, ReadTime))
 	defer cancel()
 	switch s, err := c.status(ctx, addr); {
 	case IsAbsent(err):
