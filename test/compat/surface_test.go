@@ -90,7 +90,7 @@ func surfaceOf(t *testing.T, src source) surface {
 	} {
 		s.addPackage(dir, typeCheck(t, src.path(dir)))
 	}
-	for _, dir := range lines(output(t, src.path("cmd/raftctl"), "go", "list", "-f", "{{.Dir}}", "./...")) {
+	for _, dir := range lines(output(t, src.path("cmd/raftctl"), "go", "list", "-f", "{{.Dir}}", "./...", "../../internal/operate/remote")) {
 		s.addPackage("cmd/raftctl", typeCheck(t, dir))
 	}
 	s.addCommand(t, src.build(t, "examples/queue"), "queue")
