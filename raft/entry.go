@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash"
 	"hash/crc32"
+	"slices"
 	"time"
 )
 
@@ -105,11 +106,7 @@ func MakeEntry(buf []byte, term Term, index Index, kind EntryKind, data []byte) 
 // the data, Encode allocates nothing.
 func (e *Entry) Encode(buf []byte) []byte {
 	at := len(buf)
-	e.head, e.sum = MinFrame, 0
-	e.Time, _ = DecodeTime(EncodeTime(e.Time))
-	if !e.Time.IsZero() {
-		e.head = FrameHead
-	}
+	e.chooseHead()
 	buf = e.AppendFrame(buf)
 	f := buf[at:len(buf):len(buf)]
 	e.sum, e.Data = Checksum(f[8:]), f[e.head:]
@@ -117,12 +114,39 @@ func (e *Entry) Encode(buf []byte) []byte {
 	return buf
 }
 
+// Seal is like [Entry.Encode], but leaves Data where it is. The caller must not change that memory afterwards.
+func (e *Entry) Seal() {
+	e.chooseHead()
+	e.Data = slices.Clip(e.Data)
+	head := e.AppendFrameHead(make([]byte, 0, FrameHead))
+	e.sum = crc32.Update(Checksum(head[8:]), castagnoli, e.Data)
+}
+
+// chooseHead gives Time the form that a frame stores, and sets the size of the frame's header accordingly.
+func (e *Entry) chooseHead() {
+	e.head, e.sum = MinFrame, 0
+	e.Time, _ = DecodeTime(EncodeTime(e.Time))
+	if !e.Time.IsZero() {
+		e.head = FrameHead
+	}
+}
+
 // AppendFrame appends the entry's frame to dst, and returns the extended dst. It computes no
-// checksum if the entry comes from [Entry.Encode] or [DecodeFrame].
+// checksum if the entry comes from [Entry.Encode], [Entry.Seal] or [DecodeFrame].
 func (e *Entry) AppendFrame(dst []byte) []byte {
 	if e.head == 0 {
 		made := *e
 		return made.Encode(dst)
+	}
+	return append(e.AppendFrameHead(dst), e.Data...)
+}
+
+// AppendFrameHead appends the part of the entry's frame that precedes Data, so that Data can be sent without a copy.
+func (e *Entry) AppendFrameHead(dst []byte) []byte {
+	if e.head == 0 {
+		sealed := *e
+		sealed.Seal()
+		return sealed.AppendFrameHead(dst)
 	}
 	var head [FrameHead]byte
 	f, kind := head[:e.head], byte(e.Kind)
@@ -135,7 +159,7 @@ func (e *Entry) AppendFrame(dst []byte) []byte {
 	f[frameKindAt] = kind
 	binary.LittleEndian.PutUint64(f[frameTermAt:], uint64(e.Term))
 	binary.LittleEndian.PutUint64(f[frameIndexAt:], uint64(e.Index))
-	return append(append(dst, f...), e.Data...)
+	return append(dst, f...)
 }
 
 // DecodeFrame decodes and verifies the frame at the start of b. It returns the entry, which shares

@@ -40,6 +40,16 @@ func TestEntryRoundTrip(t *testing.T) {
 		byHand := raft.Entry{Term: term, Index: index, Kind: kind, Time: at.Local(), Data: data}
 		require.Equal(t, made.AppendFrame(nil), byHand.AppendFrame(nil))
 		require.Equal(t, byHand.FrameBytes(), made.FrameBytes())
+		require.Equal(t, made.AppendFrame(nil), append(byHand.AppendFrameHead(nil), data...))
+
+		sealed := byHand
+		sealed.Seal()
+		require.Equal(t, made.AppendFrame(nil), sealed.AppendFrame(nil))
+		require.Equal(t, made.Time, sealed.Time)
+		require.Equal(t, len(data), cap(sealed.Data), "an append must not reach the caller's memory")
+		if len(data) > 0 {
+			require.Same(t, &data[0], &sealed.Data[0])
+		}
 	})
 }
 
