@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/net/sockets"
 )
 
 func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Header) (
@@ -17,7 +18,7 @@ func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Heade
 		d.spool.holds = true
 	}
 	s := &outStream{dialed: d}
-	if tryWrite := nonBlockingWriter(d.socket); tryWrite != nil {
+	if tryWrite := sockets.NonBlockingWriter(d.socket); tryWrite != nil {
 		return &eagerStream{s, tryWrite}, d.greeting, nil
 	}
 	return s, d.greeting, nil

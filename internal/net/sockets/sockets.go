@@ -1,4 +1,5 @@
-// Package sockets opens the TCP ports of the transports and of package service.
+// Package sockets opens the TCP ports of the transports and of package service. It also has the system calls with which
+// the transports read and write their sockets.
 package sockets
 
 import "net"
