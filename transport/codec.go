@@ -83,6 +83,18 @@ const (
 // allocate if dst has [EncodedBytes] of spare capacity. If the message has an invalid id or no body, [Decode] will
 // reject the result.
 func Encode(dst []byte, m *raft.Message) []byte {
+	dst = encodeHead(dst, m)
+	entries := message.EntriesOf(m.Body)
+	for i := range entries {
+		dst = entries[i].AppendFrame(dst)
+	}
+	return dst
+}
+
+func init() { message.EncodeHead = encodeHead }
+
+// encodeHead appends the part of the message's encoding that precedes the frames of its entries.
+func encodeHead(dst []byte, m *raft.Message) []byte {
 	start := len(dst)
 	dst = append(dst, WireVersion, 0, 0, 0, 0, 0)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(m.Term))
@@ -94,12 +106,7 @@ func Encode(dst []byte, m *raft.Message) []byte {
 	head := dst[start:]
 	head[kindAt] = kind
 	binary.LittleEndian.PutUint32(head[headAt:], uint32(len(head)))
-	dst = binary.LittleEndian.AppendUint32(dst, raft.Checksum(head))
-	entries := message.EntriesOf(m.Body)
-	for i := range entries {
-		dst = entries[i].AppendFrame(dst)
-	}
-	return dst
+	return binary.LittleEndian.AppendUint32(dst, raft.Checksum(head))
 }
 
 // EncodedBytes returns an upper bound on the number of bytes that [Encode] appends. The result is exact for bulk

@@ -38,3 +38,7 @@ func EntriesOf(body raft.Body) []raft.Entry {
 	}
 	return nil
 }
+
+// EncodeHead appends the part of a message's wire encoding that precedes the frames of [EntriesOf] its body. Package
+// transport sets it, so that the transports can send entries without a copy, and the public API needs no name for that.
+var EncodeHead func(dst []byte, m *raft.Message) []byte

@@ -23,6 +23,9 @@ import (
 // carrier implements [mesh.Carrier] with gRPC.
 type carrier struct{ o *options }
 
+// writeBytes is the size of gRPC's write buffers, and so of its largest write. An idle connection holds no such buffer.
+const writeBytes = 256 << 10
+
 // dial returns a new connection to the peer. The application's dial options come last, so they override the defaults.
 func (c carrier) dial(to mesh.Route, more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	o := c.o
@@ -39,6 +42,7 @@ func (c carrier) dial(to mesh.Route, more ...grpc.DialOption) (*grpc.ClientConn,
 		grpc.WithDisableRetry(), // gRPC's retries would buffer copies of everything sent
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(0),
+		grpc.WithWriteBufferSize(writeBytes),
 		grpc.WithStaticStreamWindowSize(mesh.WindowBytes),
 		grpc.WithStaticConnWindowSize(mesh.WindowBytes),
 	}

@@ -75,8 +75,7 @@ func usesCodec(stream grpc.ServerStream) bool {
 // Name is the codec's name in the streams' content type, "application/grpc+jraft.v1".
 func (codec) Name() string { return "jraft.v1" }
 
-// Marshal writes a frame into a pooled buffer. gRPC returns the buffer when the frame has been
-// sent.
+// Marshal encodes a frame. gRPC frees the result when the frame has been sent.
 func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch v := v.(type) {
 	case *request:
@@ -90,13 +89,25 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	if !ok {
 		return marshalProto(v)
 	}
-	return mem.BufferSlice{encodeFrame(f)}, nil
+	return encodeFrame(f), nil
 }
 
-func encodeFrame(f *mesh.Outgoing) mem.Buffer {
-	buf := frames.Get(mesh.FrameHeadBytes + f.Bytes)
-	*buf = f.Append((*buf)[:0])
-	return mem.NewBuffer(buf, &frames)
+// encodeFrame returns the frame's encoding, which refers to the data of large entries. The rest is in a pooled buffer.
+func encodeFrame(f *mesh.Outgoing) mem.BufferSlice {
+	var inserts []mesh.Insert
+	buf := frames.Get(mesh.FrameHeadBytes + f.Bytes - f.InsertedBytes())
+	*buf = f.AppendAround((*buf)[:0], &inserts)
+	copied := mem.NewBuffer(buf, &frames)
+	defer copied.Free()
+	parts, from := make(mem.BufferSlice, 0, 2*len(inserts)+1), 0
+	for _, insert := range inserts {
+		parts = append(parts, copied.Slice(from, insert.At), mem.SliceBuffer(insert.Data))
+		from = insert.At
+	}
+	if from < copied.Len() {
+		parts = append(parts, copied.Slice(from, copied.Len()))
+	}
+	return parts
 }
 
 // frames pools the buffers of sent frames. gRPC's own pool has no size between 32 KiB and 1 MiB, and clears each

@@ -1,6 +1,7 @@
 package grpctransport
 
 import (
+	"bytes"
 	"fmt"
 
 	"google.golang.org/grpc"
@@ -28,33 +29,56 @@ const (
 
 // piece is a part of an encoded frame, to be sent.
 type piece struct {
-	frame mem.Buffer
+	// parts has the rest of the frame. The piece begins at the offset start in the first part.
+	parts mem.BufferSlice
 	start int
 }
 
 func sendPieces(stream grpc.ClientStream, f *mesh.Outgoing) error {
 	frame := encodeFrame(f)
 	defer frame.Free()
-	for start := 0; start < frame.Len(); start += pieceBytes {
-		if err := stream.SendMsg(&piece{frame, start}); err != nil {
+	for p := (&piece{parts: frame}); p != nil; p = p.next() {
+		if err := stream.SendMsg(p); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// next returns the following piece, or nil if p is the last.
+func (p *piece) next() *piece {
+	start := p.start + pieceBytes
+	for i, part := range p.parts {
+		if start < part.Len() {
+			return &piece{p.parts[i:], start}
+		}
+		start -= part.Len()
+	}
+	return nil
+}
+
 func (p *piece) encode() mem.BufferSlice {
-	end, flags := min(p.start+pieceBytes, p.frame.Len()), byte(flagPiece)
-	if end == p.frame.Len() {
+	flags := byte(flagPiece)
+	if p.next() == nil {
 		flags |= flagLastPiece
 	}
-	return mem.BufferSlice{mem.SliceBuffer{mesh.FrameVersion, flags}, p.frame.Slice(p.start, end)}
+	data := append(make(mem.BufferSlice, 0, 8), mem.SliceBuffer{mesh.FrameVersion, flags})
+	start, room := p.start, pieceBytes
+	for _, part := range p.parts {
+		n := min(part.Len()-start, room)
+		data = append(data, part.Slice(start, start+n))
+		start, room = 0, room-n
+		if room == 0 {
+			break
+		}
+	}
+	return data
 }
 
 // assembly receives the frames of a stream, and reassembles those that arrive in pieces.
 type assembly struct {
 	frame  *mesh.Incoming
-	reader mem.Reader
+	reader frameReader
 	pieces mem.BufferSlice // the pieces of the current frame received so far
 	// kept is how many bytes of the current frame have been received so far.
 	kept int
@@ -91,6 +115,26 @@ func (a *assembly) decode(data mem.BufferSlice) error {
 	a.reader.Reset(data)
 	defer a.reader.Close()
 	return a.frame.Decode(&a.reader, data.Len())
+}
+
+// frameReader implements [mesh.FrameReader] for a frame that is in gRPC's buffers.
+type frameReader struct {
+	mem.Reader
+	// views is scratch space for Take.
+	views [][]byte
+}
+
+// Take implements [mesh.FrameReader]. Unlike make, bytes.Join does not clear the memory that it then overwrites.
+func (r *frameReader) Take(n int) ([]byte, error) {
+	views, err := r.Peek(n, r.views[:0])
+	if err != nil {
+		return nil, err
+	}
+	b := bytes.Join(views, nil)
+	clear(views)
+	r.views = views
+	_, err = r.Discard(n)
+	return b, err
 }
 
 // keep stores one piece of a large frame, without the piece's header. It normally retains gRPC's buffers instead of

@@ -26,9 +26,9 @@ func TestPiecesAreReassembled(t *testing.T) {
 		frame := encodeFrame(&mesh.Outgoing{Flags: flagPing, Msgs: []raft.Message{m}, Bytes: size})
 		require.Equal(t, size, frame.Len())
 		a := assembly{frame: &mesh.Incoming{MaxMessageBytes: 1 << 20}}
-		for start := 0; start < size; start += pieceBytes {
-			require.Equal(t, start > 0, a.isPartial())
-			require.NoError(t, a.read((&piece{frame, start}).encode()))
+		for p := (&piece{parts: frame}); p != nil; p = p.next() {
+			require.Equal(t, p.start > 0, a.isPartial())
+			require.NoError(t, a.read(p.encode()))
 		}
 		require.False(t, a.isPartial())
 		require.EqualValues(t, flagPing, a.frame.Flags)

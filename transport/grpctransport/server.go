@@ -33,13 +33,17 @@ func (t *Transport) serviceDesc() *grpc.ServiceDesc {
 	return &grpc.ServiceDesc{ServiceName: serviceName, Streams: []grpc.StreamDesc{d, f}}
 }
 
+// serverReadBytes is the read buffer size of each connection of the transport's own server. It is large so that large
+// frames need few reads.
+const serverReadBytes = 128 << 10
+
 func (t *Transport) serverOptions() []grpc.ServerOption {
 	creds := insecure.NewCredentials()
 	if t.o.shared.TLS != nil {
 		creds = credentials.NewTLS(t.o.shared.TLS.Server())
 	}
 	opts := append(streamOptions(t.o.shared.MaxMessageBytes),
-		serverCodec(), grpc.MaxConcurrentStreams(mesh.MaxCalls),
+		serverCodec(), grpc.MaxConcurrentStreams(mesh.MaxCalls), grpc.ReadBufferSize(serverReadBytes),
 		grpc.ConnectionTimeout(2*t.o.shared.Times.Connect), grpc.Creds(sniffingCredentials{creds, t}))
 	return append(opts, t.o.serverOptions...)
 }
@@ -81,12 +85,18 @@ type inStream struct {
 	assembly assembly
 }
 
-func (s *inStream) Receive(f *mesh.Incoming) (partial bool, err error) {
+func (s *inStream) Receive(f *mesh.Incoming) error {
 	s.assembly.frame = f
-	if err = s.stream.RecvMsg(&s.assembly); err != nil {
-		s.assembly.free()
+	for {
+		if err := s.stream.RecvMsg(&s.assembly); err != nil {
+			s.assembly.free()
+			return err
+		}
+		if !s.assembly.isPartial() {
+			return nil
+		}
+		f.ReportProgress()
 	}
-	return s.assembly.isPartial(), err
 }
 
 func (s *inStream) Send(f *mesh.Outgoing) error { return s.stream.SendMsg(f) }

@@ -21,9 +21,10 @@ type carrier struct{ o *mesh.Options }
 // dialed is an outgoing connection.
 type dialed struct {
 	socket net.Conn
-	// spool buffers encrypted bytes between the TLS layer and the socket. It is nil without TLS.
+	// spool buffers encrypted bytes between the TLS layer and the socket. Without TLS it is nil, except on a stream
+	// whose connection is not a plain socket.
 	spool *spool
-	// w is the TLS connection, or the socket itself if TLS is off.
+	// w is the TLS connection. If TLS is off, it is the spool, or else the socket itself.
 	w        io.Writer
 	r        reader
 	greeting mesh.Greeting

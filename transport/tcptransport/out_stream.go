@@ -3,6 +3,7 @@ package tcptransport
 import (
 	"bytes"
 	"context"
+	"net"
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/sockets"
@@ -14,11 +15,16 @@ func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Heade
 	if err != nil {
 		return nil, mesh.Greeting{}, err
 	}
+	s, tryWrite := &outStream{dialed: d}, sockets.NonBlockingWriter(d.socket)
+	if tryWrite == nil && d.spool == nil {
+		// The connection is not known to be a socket, so each part of a record might take a system call.
+		d.spool = &spool{Conn: d.socket}
+		d.w = d.spool
+	}
 	if d.spool != nil {
 		d.spool.holds = true
 	}
-	s := &outStream{dialed: d}
-	if tryWrite := sockets.NonBlockingWriter(d.socket); tryWrite != nil {
+	if tryWrite != nil {
 		return &eagerStream{s, tryWrite}, d.greeting, nil
 	}
 	return s, d.greeting, nil
@@ -29,26 +35,41 @@ type outStream struct {
 	*dialed
 	rest []byte // the bytes that TrySend could not write
 	err  error  // the first write error, after which nothing more is written
+
+	// inserts and parts are scratch space for Send.
+	inserts []mesh.Insert
+	parts   [][]byte
 }
 
-func encodeFrame(f *mesh.Outgoing) *[]byte {
-	b := emptyBuffer(headBytes + mesh.FrameHeadBytes + f.Bytes)
-	*b = appendFrame(*b, f)
-	return b
-}
-
+// Send writes the data of large entries from the entries' own memory.
 func (s *outStream) Send(f *mesh.Outgoing) error {
-	b := encodeFrame(f)
+	b := emptyBuffer(headBytes + mesh.FrameHeadBytes + f.Bytes - f.InsertedBytes())
 	defer buffers.Put(b)
-	return s.send(*b)
+	*b = appendFrameAround(*b, f, &s.inserts)
+	from := 0
+	for _, insert := range s.inserts {
+		s.parts = append(s.parts, (*b)[from:insert.At], insert.Data)
+		from = insert.At
+	}
+	s.parts = append(s.parts, (*b)[from:])
+	err := s.send(s.parts...)
+	clear(s.inserts)
+	clear(s.parts)
+	s.inserts, s.parts = s.inserts[:0], s.parts[:0]
+	return err
 }
 
 func (s *outStream) CloseSend() error { return s.send(appendRecord(nil, kindEnd, 0, nil)) }
 
-func (s *outStream) send(record []byte) error {
+// send writes the record that is the concatenation of parts.
+func (s *outStream) send(parts ...[]byte) error {
 	s.write(s.rest)
 	s.rest = nil
-	s.seal(record, s.write)
+	if s.spool != nil || len(parts) == 1 {
+		s.seal(s.write, parts...)
+	} else if s.err == nil {
+		_, s.err = new(net.Buffers(parts)).WriteTo(s.socket)
+	}
 	return s.err
 }
 
@@ -58,21 +79,28 @@ func (s *outStream) write(b []byte) {
 	}
 }
 
-// seal encrypts a record if the stream uses TLS, and passes the resulting bytes to the function write.
-func (s *outStream) seal(record []byte, write func([]byte)) {
+// seal passes the parts of a record to the function write. If the stream has a spool, seal first combines the parts, and
+// encrypts them if the stream uses TLS.
+func (s *outStream) seal(write func([]byte), parts ...[]byte) {
 	if s.spool == nil {
-		write(record)
+		for _, part := range parts {
+			write(part)
+		}
 		return
 	}
-	for len(record) > 0 && s.err == nil {
-		n := min(len(record), sealBytes)
-		if _, s.err = s.w.Write(record[:n]); s.err == nil {
-			sealed := s.spool.take()
-			write(*sealed)
-			buffers.Put(sealed)
+	room := sealBytes
+	for _, part := range parts {
+		for len(part) > 0 && s.err == nil {
+			n := min(len(part), room)
+			_, s.err = s.w.Write(part[:n])
+			part, room = part[n:], room-n
+			if room == 0 {
+				s.spool.flush(write)
+				room = sealBytes
+			}
 		}
-		record = record[n:]
 	}
+	s.spool.flush(write)
 }
 
 func (s *outStream) Receive(f *mesh.Incoming) error {
@@ -90,13 +118,14 @@ type eagerStream struct {
 }
 
 func (s *eagerStream) TrySend(f *mesh.Outgoing) bool {
-	record := encodeFrame(f)
+	record := emptyBuffer(headBytes + mesh.FrameHeadBytes + f.Bytes)
 	defer buffers.Put(record)
-	s.seal(*record, func(b []byte) {
+	*record = appendFrame(*record, f)
+	s.seal(func(b []byte) {
 		if len(s.rest) == 0 {
 			b = b[s.tryWrite(b):]
 		}
 		s.rest = append(s.rest, b...)
-	})
+	}, *record)
 	return len(s.rest) == 0 && s.err == nil
 }

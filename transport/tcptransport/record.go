@@ -46,7 +46,9 @@ const (
 	// helloBufferBytes is the size of the read buffer for the handshake. A client gets a larger buffer only after it
 	// has authenticated.
 	helloBufferBytes = 4 << 10
-	dataBufferBytes  = 128 << 10
+	// streamBufferBytes is small, because the bytes of a large message that pass through the buffer are copied once more.
+	streamBufferBytes = 32 << 10
+	dataBufferBytes   = 128 << 10
 
 	maxStringBytes = 2 << 10
 	partBytes      = 64 << 10
@@ -56,7 +58,7 @@ const (
 // orderly way.
 var errClosed = fmt.Errorf("the peer closed the connection: %w", io.ErrUnexpectedEOF)
 
-// buffers pools the memory for records that are being written, and for large frames that are arriving.
+// buffers pools the memory for records that are being written.
 var buffers mesh.Buffers
 
 func emptyBuffer(room int) *[]byte {
@@ -88,11 +90,18 @@ func appendRecord(b []byte, kind byte, call uint32, payload []byte) []byte {
 	return append(head{kind, call, uint32(len(payload))}.append(b), payload...)
 }
 
-func appendFrame(b []byte, f *mesh.Outgoing) []byte {
+func appendFrame(b []byte, f *mesh.Outgoing) []byte { return appendFrameAround(b, f, nil) }
+
+// appendFrameAround appends a record with the result of [mesh.Outgoing.AppendAround].
+func appendFrameAround(b []byte, f *mesh.Outgoing, inserts *[]mesh.Insert) []byte {
 	b = head{kind: kindFrame}.append(b)
 	start := len(b)
-	b = f.Append(b)
-	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	b = f.AppendAround(b, inserts)
+	length := len(b) - start
+	if inserts != nil {
+		length += f.InsertedBytes()
+	}
+	binary.LittleEndian.PutUint32(b[start-4:], uint32(length))
 	return b
 }
 

@@ -3,10 +3,13 @@ package tcptransport
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/hex"
 	"io"
 	"net"
 	"os"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -16,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -56,10 +60,10 @@ func (r *recorder) Write(b []byte) (int, error) {
 func TestGoldenStream(t *testing.T) {
 	want := golden(t, "stream")
 	in, f := streamOf(readerOf(want)), mesh.Incoming{MaxMessageBytes: 1 << 10}
-	_, err := in.Receive(&f)
+	err := in.Receive(&f)
 	require.NoError(t, err)
 	require.Len(t, f.Msgs, 1)
-	_, err = in.Receive(&f)
+	err = in.Receive(&f)
 	require.ErrorIs(t, err, io.EOF)
 
 	for room := range len(want) - headBytes + 1 { // wherever the first write is cut short
@@ -113,9 +117,47 @@ func TestAStreamThatIsCutOffHasNoOrderlyEnd(t *testing.T) {
 	for n := range whole {
 		var err error
 		for in := streamOf(readerOf(whole[:n])); err == nil; {
-			_, err = in.Receive(&mesh.Incoming{MaxMessageBytes: 1 << 10})
+			err = in.Receive(&mesh.Incoming{MaxMessageBytes: 1 << 10})
 		}
 		require.NotErrorIs(t, err, io.EOF)
+	}
+}
+
+// allocatedByStream returns how many bytes are allocated while a stream is received up to its first error.
+func allocatedByStream(stream []byte) int {
+	in := streamOf(newReader(bytes.NewReader(stream), streamBufferBytes))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for in.Receive(&mesh.Incoming{MaxMessageBytes: 8 << 20}) == nil {
+	}
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+// announcement returns the start of a record whose frame has one message of the given size.
+func announcement(size uint32) []byte {
+	b := append(head{kindFrame, 0, mesh.FrameHeadBytes + 4 + size}.append(nil), mesh.FrameVersion, 0)
+	return binary.LittleEndian.AppendUint32(b, size)
+}
+
+func TestMemoryFollowsTheBytesThatHaveArrived(t *testing.T) {
+	const slack = 64 << 10
+	require.Less(t, allocatedByStream(announcement(8<<20)), minTrustedBytes+slack)
+	require.Less(t, allocatedByStream(append(announcement(8<<20), make([]byte, 300<<10)...)), 1<<20)
+
+	frame := appendFrame(nil, &mesh.Outgoing{Msgs: meshtest.Bulk(1 << 20)})
+	history := slices.Repeat(frame, 10)
+	before := allocatedByStream(history)
+	require.Less(t, allocatedByStream(slices.Concat(history, announcement(8<<20)))-before, maxTrustedBytes+slack)
+	require.InDelta(t, len(frame), allocatedByStream(slices.Concat(history, frame))-before, slack,
+		"a stream that has carried large messages allocates the next one once")
+}
+
+func TestALargeFrameThatIsCutOffIsNotCorrupt(t *testing.T) {
+	whole := appendFrame(nil, &mesh.Outgoing{Msgs: meshtest.Bulk(300 << 10)})
+	for _, n := range []int{headBytes, headBytes + 3, 100 << 10, len(whole) - 1} {
+		in := streamOf(newReader(bytes.NewReader(whole[:n]), streamBufferBytes))
+		require.Equal(t, errClosed, in.Receive(&mesh.Incoming{MaxMessageBytes: 1 << 20}))
 	}
 }
 
@@ -125,6 +167,7 @@ func FuzzRecords(f *testing.F) {
 		f.Add(golden(f, name))
 	}
 	f.Add(append(head{kindFrame, 0, 8 << 20}.append(nil), 1, 0))
+	f.Add(announcement(8 << 20))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := newReader(bytes.NewReader(b), maxStringBytes).hello(); err == nil {
 			again, err := readerOf(appendHello(preface(), h)).hello()
@@ -132,13 +175,7 @@ func FuzzRecords(f *testing.F) {
 			require.Equal(t, h, again)
 		}
 
-		in := streamOf(readerOf(b))
-		for err := error(nil); err == nil; {
-			_, err = in.Receive(&mesh.Incoming{MaxMessageBytes: 8 << 20})
-		}
-		if in.large != nil {
-			require.LessOrEqual(t, cap(*in.large), 2<<20+3*len(b), "a pooled buffer, or what arrived")
-		}
+		require.LessOrEqual(t, allocatedByStream(b), 2<<20+1000*len(b), "what is trusted, or what has arrived")
 
 		c := newCaller(10)
 		_, call := c.begin(nil)

@@ -57,11 +57,11 @@ func (t *Transport) serve(socket *mesh.Conn) {
 		return
 	}
 	c.timeout.Stop()
-	c.r = newReader(c.r, dataBufferBytes)
 	var err error
 	if c.greeting.Header.IsForStream() {
-		err = t.mesh.ServeStream(remote, &inStream{r: c.r, w: c.w, hold: socket.Received})
+		err = t.mesh.ServeStream(remote, &inStream{r: newReader(c.r, streamBufferBytes), w: c.w, hold: socket.Received})
 	} else {
+		c.r = newReader(c.r, dataBufferBytes)
 		err = t.serveCalls(c)
 	}
 	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrTooLarge) {

@@ -167,7 +167,7 @@ func TestRepliesTakeTurns(t *testing.T) {
 
 func TestIncompleteFramesAreBoundedTogether(t *testing.T) {
 	withServer(t, func(t *testing.T, s server) {
-		frame := appendRecord(nil, kindFrame, 0, make([]byte, 1<<20))
+		frame := append(announcement(1<<20), make([]byte, 1<<20)...)
 		for range 80 { // 72 MiB are allowed
 			s.greet(forStream, frame[:len(frame)-1])
 			synctest.Wait()

@@ -33,7 +33,7 @@ type Route struct {
 
 // OutStream is the dialing end of a stream. One goroutine at a time sends, and one receives.
 type OutStream interface {
-	// Send sends a frame. It may block, and does not retain f.
+	// Send sends a frame. It may block. It does not retain f, except for the data of an [Insert].
 	Send(f *Outgoing) error
 	// Receive waits for the peer's next acknowledgment (a pong), the only kind of frame that travels back.
 	Receive(f *Incoming) error
@@ -61,9 +61,9 @@ type RetiringStream interface {
 
 // InStream is the accepting end of a stream. One goroutine uses it.
 type InStream interface {
-	// Receive reads the next frame into f. While a large frame is still arriving, it returns partial=true after each
-	// part, to report progress. It returns io.EOF only after the peer's CloseSend.
-	Receive(f *Incoming) (partial bool, err error)
+	// Receive reads the next frame into f. While a large frame is still arriving, it calls f.ReportProgress after each
+	// part. It returns io.EOF only after the peer's CloseSend.
+	Receive(f *Incoming) error
 	// Send sends an acknowledgment (a pong) back to the peer that opened the stream.
 	Send(f *Outgoing) error
 }

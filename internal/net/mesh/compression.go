@@ -63,7 +63,7 @@ func (c *frameCompressor) compress(f *Outgoing) {
 	plain, compressed := scratch.Get(f.Bytes), scratch.Get(f.Bytes)
 	defer scratch.Put(plain)
 	var shrunk bool
-	*compressed, shrunk = c.deflater.compress((*compressed)[:0], f.appendMessages((*plain)[:0]))
+	*compressed, shrunk = c.deflater.compress((*compressed)[:0], f.appendMessages((*plain)[:0], nil))
 	if !shrunk {
 		scratch.Put(compressed)
 		c.skip, c.backoff = c.backoff, min(2*c.backoff+1, maxSkippedFrames)
@@ -83,13 +83,13 @@ func (f *Outgoing) release() {
 
 // decodeCompressed reads the messages of a compressed frame, whose header has been read.
 func (f *Incoming) decodeCompressed(r io.Reader) error {
-	compressed, plain := scratch.Get(f.Bytes-FrameHeadBytes), scratch.Get(f.Bytes)
-	defer scratch.Put(compressed)
-	defer scratch.Put(plain)
-	if _, err := io.ReadFull(r, *compressed); err != nil {
+	compressed, err := take(r, f.Bytes-FrameHeadBytes)
+	if err != nil {
 		return fmt.Errorf("%w: compressed frame of %d bytes: %v", raft.ErrCorrupt, f.Bytes, err)
 	}
-	messages, err := f.inflater.decompress(*plain, *compressed, MaxFrameBytes(f.MaxMessageBytes)-FrameHeadBytes)
+	plain := scratch.Get(f.Bytes)
+	defer scratch.Put(plain)
+	messages, err := f.inflater.decompress(*plain, compressed, MaxFrameBytes(f.MaxMessageBytes)-FrameHeadBytes)
 	if err != nil {
 		return err
 	}

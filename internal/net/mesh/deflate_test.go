@@ -18,7 +18,7 @@ import (
 // compressFrame returns the next frame of c's stream.
 func compressFrame(c *frameCompressor, msgs []raft.Message) []byte {
 	f := Outgoing{Msgs: msgs}
-	f.Bytes = len(f.appendMessages(nil))
+	f.Bytes = len(f.appendMessages(nil, nil))
 	c.compress(&f)
 	defer f.release()
 	return f.Append(nil)

@@ -55,19 +55,63 @@ func introducing(flags byte, introductions string) Outgoing {
 	return Outgoing{Flags: flags | flagIntroductions, Bytes: len(introductions), introductions: introductions}
 }
 
+// minInsertBytes is the size from which the data of an entry is cheaper to send from its own memory than to copy.
+const minInsertBytes = 4 << 10
+
+// Insert is the data of a large entry, which [Outgoing.AppendAround] has left out. The data never changes, so a carrier
+// may refer to it after Send has returned.
+type Insert struct {
+	// At is the offset in the result of AppendAround at which Data belongs.
+	At   int
+	Data []byte
+}
+
 // Append appends the frame's encoding to b. It adds at most FrameHeadBytes + f.Bytes bytes.
-func (f *Outgoing) Append(b []byte) []byte {
+func (f *Outgoing) Append(b []byte) []byte { return f.AppendAround(b, nil) }
+
+// AppendAround is like Append, but it appends the data of large entries to inserts instead of b, unless inserts is nil.
+// It then adds at most FrameHeadBytes + f.Bytes - f.InsertedBytes() bytes to b.
+func (f *Outgoing) AppendAround(b []byte, inserts *[]Insert) []byte {
 	if f.compressed != nil {
 		return append(append(b, FrameVersion, f.Flags|flagCompressed), *f.compressed...)
 	}
-	return f.appendMessages(append(append(b, FrameVersion, f.Flags), f.introductions...))
+	return f.appendMessages(append(append(b, FrameVersion, f.Flags), f.introductions...), inserts)
 }
 
-func (f *Outgoing) appendMessages(b []byte) []byte {
+// InsertedBytes returns how many bytes of the frame [Outgoing.AppendAround] leaves out.
+func (f *Outgoing) InsertedBytes() (bytes int) {
+	if f.compressed != nil {
+		return 0
+	}
 	for i := range f.Msgs {
-		at := len(b)
-		b = transport.Encode(append(b, 0, 0, 0, 0), &f.Msgs[i])
-		binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-lengthBytes))
+		entries := message.EntriesOf(f.Msgs[i].Body)
+		for j := range entries {
+			if isInserted(&entries[j]) {
+				bytes += len(entries[j].Data)
+			}
+		}
+	}
+	return bytes
+}
+
+func isInserted(e *raft.Entry) bool { return len(e.Data) >= minInsertBytes }
+
+func (f *Outgoing) appendMessages(b []byte, inserts *[]Insert) []byte {
+	for i := range f.Msgs {
+		at, inserted := len(b), 0
+		b = message.EncodeHead(append(b, 0, 0, 0, 0), &f.Msgs[i])
+		entries := message.EntriesOf(f.Msgs[i].Body)
+		for j := range entries {
+			e := &entries[j]
+			if inserts == nil || !isInserted(e) {
+				b = e.AppendFrame(b)
+				continue
+			}
+			b = e.AppendFrameHead(b)
+			*inserts = append(*inserts, Insert{len(b), e.Data})
+			inserted += len(e.Data)
+		}
+		binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-lengthBytes+inserted))
 	}
 	return b
 }
@@ -85,6 +129,8 @@ type Incoming struct {
 	registry *transport.Registry
 	// inflater is nil unless the ends of the stream have agreed on compression.
 	inflater *inflater
+	// onProgress implements [Incoming.ReportProgress]. It may be nil.
+	onProgress func()
 
 	Msgs  []raft.Message
 	Bytes int
@@ -99,7 +145,33 @@ type Incoming struct {
 	spare []byte // a reusable buffer, to which no decoded message refers
 }
 
-// Decode reads a frame of size bytes from r, which must have all of them in memory.
+// ReportProgress tells the sender that a part of a large frame has arrived, if a pong is due.
+func (f *Incoming) ReportProgress() {
+	if f.onProgress != nil {
+		f.onProgress()
+	}
+}
+
+// FrameReader is a reader for [Incoming.Decode] that allocates the memory of messages itself. That lets it skip the
+// clearing of the memory, or wait for bytes before it trusts their announced number.
+type FrameReader interface {
+	io.Reader
+	// Take returns the next n bytes in newly allocated memory.
+	Take(n int) ([]byte, error)
+}
+
+// take returns the next n bytes of r in newly allocated memory.
+func take(r io.Reader, n int) ([]byte, error) {
+	if frame, ok := r.(FrameReader); ok {
+		return frame.Take(n)
+	}
+	b := make([]byte, n)
+	_, err := io.ReadFull(r, b)
+	return b, err
+}
+
+// Decode reads a frame of size bytes from r, which must end with the frame. Unless r is a [FrameReader], it must have all
+// of the bytes in memory. Decode reports an error of r as [raft.ErrCorrupt].
 func (f *Incoming) Decode(r io.Reader, size int) error {
 	if _, err := io.ReadFull(r, f.head[:FrameHeadBytes]); err != nil {
 		return fmt.Errorf("%w: frame of %d bytes is too short for its header", raft.ErrCorrupt, size)
@@ -127,8 +199,8 @@ func (f *Incoming) decodeIntroductions(r io.Reader, size int) error {
 	if size > maxIntroductionsBytes {
 		return fmt.Errorf("%w: introductions of %d bytes", raft.ErrCorrupt, size)
 	}
-	text := make([]byte, size)
-	if _, err := io.ReadFull(r, text); err != nil {
+	text, err := take(r, size)
+	if err != nil {
 		return fmt.Errorf("%w: introductions of %d bytes: %v", raft.ErrCorrupt, size, err)
 	}
 	f.introductions = parseIntroductions(string(text))
@@ -160,12 +232,8 @@ func (f *Incoming) decodeMessages(r io.Reader, size int) error {
 const maxSpareBytes = 1 << 10
 
 func (f *Incoming) decodeMessage(r io.Reader, size int) error {
-	b := f.spare
-	f.spare = nil
-	if cap(b) < size {
-		b = make([]byte, size)
-	}
-	if _, err := io.ReadFull(r, b[:size]); err != nil {
+	b, err := f.readMessage(r, size)
+	if err != nil {
 		return fmt.Errorf("%w: message of %d bytes: %v", raft.ErrCorrupt, size, err)
 	}
 	m, err := f.registry.Decode(b[:size:size])
@@ -186,6 +254,16 @@ func (f *Incoming) decodeMessage(r io.Reader, size int) error {
 		}
 	}
 	return nil
+}
+
+func (f *Incoming) readMessage(r io.Reader, size int) ([]byte, error) {
+	b := f.spare
+	f.spare = nil
+	if cap(b) < size {
+		return take(r, size)
+	}
+	_, err := io.ReadFull(r, b[:size])
+	return b, err
 }
 
 // isSelfContained reports whether a body is known not to refer to the bytes it was decoded from.

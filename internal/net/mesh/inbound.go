@@ -59,7 +59,7 @@ func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 }
 
 func (in *inbound) receive() error {
-	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry}
+	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry, onProgress: in.reportProgress}
 	if in.compresses && in.lane == laneBulk {
 		f.inflater = new(inflater)
 	}
@@ -73,7 +73,7 @@ func (in *inbound) receive() error {
 	for {
 		clear(f.Msgs)
 		f.Msgs, f.unknown, f.malformed, f.Flags = f.Msgs[:0], 0, 0, 0
-		partial, err := in.stream.Receive(&f)
+		err := in.stream.Receive(&f)
 		if errors.Is(err, io.EOF) {
 			finished = true
 			return nil
@@ -81,34 +81,43 @@ func (in *inbound) receive() error {
 		if err != nil {
 			return fmt.Errorf("%s: receive: %w", in.t.o.name, err)
 		}
-		if !partial {
-			in.conn.Consumed(f.Bytes)
-			in.deliver(&f)
-		}
-		if err := in.sendPongIfDue(&f, partial); err != nil {
+		in.conn.Consumed(f.Bytes)
+		in.deliver(&f)
+		if err := in.acknowledge(&f); err != nil {
 			return err
 		}
 	}
 }
 
-// sendPongIfDue answers a ping. While log entries are arriving, it also sends up to four unsolicited pongs per ping
-// interval, because on a slow link the pings may be stuck behind the entries.
-func (in *inbound) sendPongIfDue(f *Incoming, partial bool) error {
-	o := in.t.o
-	unasked := in.lane == laneBulk && time.Since(in.pongedAt) >= o.Times.Ping/4
-	if f.Flags&flagPing == 0 && !unasked {
+// acknowledge sends a pong after a complete frame, if the frame is a ping or a pong is due.
+func (in *inbound) acknowledge(f *Incoming) error {
+	if f.Flags&flagPing == 0 && !in.isPongDue() {
 		return nil
 	}
+	if !f.hasIntroductions() {
+		return in.sendPong(Outgoing{Flags: flagPong})
+	}
+	in.noteIntroductions(f.introductions)
+	return in.sendPong(introducing(flagPong, in.t.members.answer(f.introductions)))
+}
+
+// reportProgress sends a pong during a large frame, if one is due.
+func (in *inbound) reportProgress() {
+	if in.isPongDue() {
+		// Ignore the error. The stream is then broken, so receiving fails too.
+		_ = in.sendPong(Outgoing{Flags: flagPong | flagPartial})
+	}
+}
+
+// isPongDue allows up to four unsolicited pongs per ping interval while log entries are arriving, because on a slow link
+// the pings may be stuck behind the entries.
+func (in *inbound) isPongDue() bool {
+	return in.lane == laneBulk && time.Since(in.pongedAt) >= in.t.o.Times.Ping/4
+}
+
+func (in *inbound) sendPong(pong Outgoing) error {
 	in.pongedAt = time.Now()
-	in.pingTime.Reset(o.Times.Orphan)
-	pong := Outgoing{Flags: flagPong}
-	if f.hasIntroductions() {
-		in.noteIntroductions(f.introductions)
-		pong = introducing(flagPong, in.t.members.answer(f.introductions))
-	}
-	if partial {
-		pong.Flags |= flagPartial
-	}
+	in.pingTime.Reset(in.t.o.Times.Orphan)
 	return in.stream.Send(&pong)
 }
 

@@ -1,6 +1,9 @@
 package mesh_test
 
 import (
+	"bytes"
+	"reflect"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -40,6 +43,59 @@ func (via carrier) roundTrips(t testing.TB, opts ...mesh.Option) func() {
 func TestAHeartbeatOverTCPAllocatesLittle(t *testing.T) {
 	// Two bodies. Under the race detector, pools lose some of their buffers.
 	require.LessOrEqual(t, testing.AllocsPerRun(500, overTCP.roundTrips(t)), 4.0)
+}
+
+// mixedAppends returns messages whose entries are of sizes around the limits of inserts, pieces and buffers.
+func mixedAppends() (msgs []raft.Message) {
+	noise := meshtest.Noise(3<<20 + 100)
+	for _, sizes := range [][]int{
+		{4 << 10}, {4<<10 - 1, 4 << 10, 1, 16 << 10, 16 << 10, 7}, {mesh.LargeBytes, 128 << 10}, {9}, {3 << 20},
+		slices.Repeat([]int{4 << 10, 100}, 600), {1 << 20, 1},
+	} {
+		var entries []raft.Entry
+		for i, size := range sizes {
+			e, _ := raft.MakeEntry(nil, 7, raft.Index(i+1), raft.EntryCommand, noise[i%100:][:size])
+			entries = append(entries, e)
+		}
+		msgs = append(msgs, meshtest.MessageTo("g", &message.AppendEntries{Entries: entries}))
+	}
+	return msgs
+}
+
+func TestEntriesOfMixedSizesArriveIntact(t *testing.T) {
+	msgs := mixedAppends()
+	test := func(t *testing.T, via carrier) {
+		secure := mesh.WithTLS(meshtest.TLS(t, "c", "A", "B").Both())
+		for _, opts := range [][]mesh.Option{nil, {secure}} {
+			a, b := via.open(t, local, append(opts, mesh.WithCluster("c"))...), via.open(t, local, opts...)
+			in := meshtest.Member(t, b, "c", "B")
+			a.Send(b.Addr(), msgs)
+			meshtest.Until(t, func() bool { return len(in.Messages()) == len(msgs) }, "all arrive")
+			require.True(t, reflect.DeepEqual(msgs, in.Messages()))
+		}
+	}
+	t.Run("sockets", func(t *testing.T) { onBoth(t, test) })
+	t.Run("other connections", func(t *testing.T) { inMemory(t, test) })
+}
+
+func TestLargeEntriesAreInsertedWithoutACopy(t *testing.T) {
+	f := mesh.Outgoing{Msgs: mixedAppends()}
+	want := []byte{mesh.FrameVersion, 0}
+	for i := range f.Msgs {
+		want = append(want, meshtest.Prefixed(transport.Encode(nil, &f.Msgs[i]))...)
+	}
+
+	var inserts []mesh.Insert
+	around := f.AppendAround(nil, &inserts)
+
+	require.Same(t, &message.EntriesOf(f.Msgs[0].Body)[0].Data[0], &inserts[0].Data[0])
+	require.Equal(t, len(want)-f.InsertedBytes(), len(around))
+	var got []byte
+	from := 0
+	for _, insert := range inserts {
+		got, from = append(append(got, around[from:insert.At]...), insert.Data...), insert.At
+	}
+	require.True(t, bytes.Equal(want, append(got, around[from:]...)))
 }
 
 func BenchmarkRoundTrip(b *testing.B) {
