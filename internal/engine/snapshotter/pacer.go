@@ -43,6 +43,8 @@ type pacer struct {
 	// usual is a moving average of the peak write latency while no snapshot is in progress, or 0 if not measured yet.
 	usual  time.Duration
 	window window
+	// lull is nil if the rate limit always lasts until quietAfter has passed.
+	lull *lull
 }
 
 func newSavePacer() *pacer { return &pacer{rate: firstRate, floor: minRate, gain: 1.02, tolerance: 2} }
@@ -74,6 +76,9 @@ func (p *pacer) observe(now time.Time, took time.Duration) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.lull != nil {
+		p.lull.record(now.Sub(p.observedAt))
+	}
 	w := &p.window
 	p.observedAt, w.slowest = now, max(w.slowest, took)
 	switch {
@@ -101,7 +106,7 @@ func (p *pacer) pause(now time.Time, bytes int, urgent bool) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.window.used = true
-	if urgent || now.Sub(p.observedAt) >= quietAfter {
+	if urgent || p.isQuiet(now) {
 		return 0
 	}
 	cost := time.Duration(float64(bytes) / p.rate * float64(time.Second))
@@ -115,10 +120,16 @@ func (p *pacer) pause(now time.Time, bytes int, urgent bool) time.Duration {
 func (p *pacer) limit(now time.Time) rate.Limit {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now.Sub(p.observedAt) >= quietAfter {
+	if p.isQuiet(now) {
 		return rate.Inf
 	}
 	return rate.Limit(p.rate)
+}
+
+// isQuiet reports whether the writes seem to have ended. The caller holds p.mu.
+func (p *pacer) isQuiet(now time.Time) bool {
+	sinceLastWrite := now.Sub(p.observedAt)
+	return sinceLastWrite >= quietAfter || (p.lull != nil && p.lull.hasBegun(sinceLastWrite))
 }
 
 // idle reports whether the last write is so long ago that snapshots need not spare the log.

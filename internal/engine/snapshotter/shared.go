@@ -44,6 +44,12 @@ func NewShared(bytesPerSecond int64) *Shared {
 	return s
 }
 
+// WatchLog lets saves run at full speed during a [lull]. isWriting reports whether a write to the log is unfinished. Call
+// WatchLog before any other method.
+//
+// Transfers always wait for quietAfter, because a transfer that fills the network can itself cause a gap in the writes.
+func (s *Shared) WatchLog(isWriting func() bool) { s.savePacer.lull = &lull{isWriting: isWriting} }
+
 // Copied returns how many bytes of snapshots all members have received.
 func (s *Shared) Copied() int64 { return s.copied.Load() }
 
