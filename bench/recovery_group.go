@@ -54,9 +54,14 @@ func (g *recoveryGroup) measure(step recoveryStep) (r recoveryResult, err error)
 		r.recoveryTimes, err = operation.run()
 		return err
 	}
-	if step.Load == loadBusy {
+	switch step.Load {
+	case loadBusy:
 		r.Before, r.During, err = g.withWriters(run)
-	} else {
+	case loadStopped:
+		if r.Before, err = g.writeAlone(); err == nil {
+			err = run()
+		}
+	default:
 		// Rest, so that the preparation's background work ends, and the group counts as idle.
 		<-time.After(g.o.time)
 		err = run()
@@ -70,13 +75,22 @@ func (g *recoveryGroup) measure(step recoveryStep) (r recoveryResult, err error)
 
 // withWriters measures the writers alone, and then while the function run runs.
 func (g *recoveryGroup) withWriters(run func() error) (before, during workload.Sample, err error) {
-	load := control.Request{Op: control.OpLoad, Cell: g.o.cells[0], Every: time.Second, For: g.o.warm}
-	if before, _, err = g.leader.during(load, func() error { <-time.After(g.o.time); return nil }); err != nil {
+	if before, err = g.writeAlone(); err != nil {
 		return before, during, err
 	}
-	load.For = 0
-	during, _, err = g.leader.during(load, run)
+	during, _, err = g.leader.during(g.writers(0), run)
 	return before, during, err
+}
+
+// writeAlone starts the writers, measures them, and stops them.
+func (g *recoveryGroup) writeAlone() (workload.Sample, error) {
+	sample, _, err := g.leader.during(g.writers(g.o.warm), func() error { <-time.After(g.o.time); return nil })
+	return sample, err
+}
+
+// writers returns the request that starts the writers of a busy group, and lets them warm up for the given time.
+func (g *recoveryGroup) writers(warm time.Duration) control.Request {
+	return control.Request{Op: control.OpLoad, Cell: g.o.cells[0], Every: time.Second, For: warm}
 }
 
 // verify checks that every member has applied each acknowledged write once, and has the whole payload.

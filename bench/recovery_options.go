@@ -21,15 +21,17 @@ const (
 	opReplace    = "replace"
 )
 
-// An operation is measured in an idle group, and in a busy one, which has writers.
+// An operation is measured in an idle group, and in a busy one, which has writers. On request, a save is also measured just
+// after the writers have stopped.
 const (
-	loadIdle = "idle"
-	loadBusy = "busy"
+	loadIdle    = "idle"
+	loadBusy    = "busy"
+	loadStopped = "stopped"
 )
 
 var (
 	recoveryOperations = []string{opRestart, opRestartAll, opCatchUp, opSave, opReplace}
-	recoveryLoads      = []string{loadIdle, loadBusy}
+	recoveryLoads      = []string{loadIdle, loadBusy, loadStopped}
 	recoverySystems    = []string{systems.NameTCP, systems.NameEtcd, systems.NameHashicorp, systems.NameDragonboat}
 )
 
@@ -54,7 +56,8 @@ func (r *recoveryOptions) defineFlags(f *flag.FlagSet) {
 	f.BoolVar(&r.selected, "recovery", false, "instead, measure how fast each library restarts, catches up, saves a snapshot "+
 		"and replaces a member; each client of -cells writes once a second")
 	f.StringVar(&r.text.operations, "operations", strings.Join(recoveryOperations, ","), "with -recovery: what to measure")
-	f.StringVar(&r.text.loads, "loads", strings.Join(recoveryLoads, ","), "with -recovery: measure without writers, with them, or both")
+	f.StringVar(&r.text.loads, "loads", loadIdle+","+loadBusy, "with -recovery: measure without writers, with them, or both; "+
+		loadStopped+" times a save just after writes")
 	f.StringVar(&r.text.state, "state", "512MiB", "with -recovery: the size of the state to save and to install, in MiB or GiB")
 	f.StringVar(&r.text.limit, "limit", "", "with -recovery: Snapshot.BytesPerSecond, in MiB or GiB; 0MiB: no limit; default: the library's")
 	f.IntVar(&r.entries, "entries", 1_000_000, "with -recovery: how many entries the log has at a restart")
@@ -82,7 +85,8 @@ func (o *options) completeRecovery() error {
 		return errors.New("-recovery can't be combined with -delay or -follower")
 	}
 	if len(r.stages()) == 0 {
-		return errors.New(opRestartAll + " leaves no member to write to, so it needs -loads " + loadIdle)
+		return errors.New(opRestartAll + " leaves no member to write to, so it needs -loads " + loadIdle +
+			"; and only " + opSave + " has the load " + loadStopped)
 	}
 	var all []string
 	for _, name := range o.systems {
@@ -126,6 +130,7 @@ func (r recoveryOptions) stages() [][]recoveryStep {
 		{{opCatchUp, loadIdle}},
 		{{opCatchUp, loadBusy}},
 		{{opSave, loadIdle}, {opReplace, loadIdle}, {opSave, loadBusy}, {opReplace, loadBusy}},
+		{{opSave, loadStopped}},
 	}
 	var selected [][]recoveryStep
 	for _, stage := range all {

@@ -72,7 +72,7 @@ func (r *recoveryRun) duration(operation string, seconds float64) string {
 // cell formats the medians of the rounds of one step in one system.
 func (r *recoveryRun) cell(rounds []recoveryResult) string {
 	text := r.duration(rounds[0].Operation, medianOfRounds(rounds, wholeSeconds))
-	if rounds[0].Load == loadIdle {
+	if rounds[0].Load != loadBusy {
 		return text
 	}
 	before := medianOfRounds(rounds, func(one recoveryResult) float64 { return one.Before.P99 })

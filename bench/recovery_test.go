@@ -32,6 +32,12 @@ func TestEveryLibraryRecoversInEveryWay(t *testing.T) {
 	require.Regexp(t, `restart all on 2,000 entries, idle \|(`+took+` \|){4}\n`, out)
 }
 
+func TestOnlyASaveIsTimedJustAfterWrites(t *testing.T) {
+	out := output(t, append(quickRecovery, "-systems", "jraft-tcp", "-loads", "stopped")...)
+
+	require.Regexp(t, `\|---\|\n\| save 2 MiB, stopped \| [\d.]+ s \(\d+ MB/s\) \|\n($|[^|])`, out)
+}
+
 func TestRecoveryNoticesAMemberWithoutThePayload(t *testing.T) {
 	o, err := parseOptions(append(quickRecovery, "-dir", t.TempDir()), io.Discard)
 	require.NoError(t, err)
