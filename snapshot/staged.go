@@ -1,12 +1,12 @@
 package snapshot
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"path"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -18,12 +18,20 @@ type staged struct {
 	// reader gives access to the backup's content once Verify has succeeded. The backup is not listed among the store's
 	// snapshots.
 	reader
-	dir   string
-	file  vfs.File
-	size  int64
-	dirty int64 // the number of trailing bytes whose writeback has not been started
+	*stagedFile
+	size int64
+	// isView is set if the file already has all the bytes that Write is given. See staged.View.
+	isView bool
+	dirty  int64 // the number of trailing bytes whose writeback has not been started
 	// pace is the function that was passed to Pace, or nil.
 	pace func(bytes int) error
+}
+
+// stagedFile is the file of a [staged] and of its views. The last of them that is closed removes the file.
+type stagedFile struct {
+	dir   string
+	file  vfs.File
+	users atomic.Int32
 }
 
 // Stage creates an empty temporary file into which a backup can be copied before it is restored.
@@ -32,7 +40,8 @@ func (f *Files) Stage() (Staged, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &staged{reader: reader{store: f}, dir: dir}
+	s := &staged{reader: reader{store: f}, stagedFile: &stagedFile{dir: dir}}
+	s.users.Add(1)
 	if s.file, err = f.files.Create(s.path()); err != nil {
 		return nil, failed("stage", errors.Join(err, f.removeTemporary(dir)))
 	}
@@ -48,7 +57,20 @@ func (f *Files) nextStaged() int {
 
 func (s *staged) path() string { return path.Join(s.dir, contentName(0)) }
 
+// View returns an empty [Staged] that shares the file of s, which must be complete. Its Write must be given the bytes of
+// that file again, and only counts them. So the member that sends a backup through the log does not store it a second time.
+//
+// Any goroutine may call View until s is closed. The view stays usable after that.
+func (s *staged) View() Staged {
+	s.users.Add(1)
+	return &staged{reader: reader{store: s.store}, stagedFile: s.stagedFile, isView: true}
+}
+
 func (s *staged) Write(p []byte) (int, error) {
+	if s.isView {
+		s.size += int64(len(p))
+		return len(p), nil
+	}
 	n, err := s.file.WriteAt(p, s.size)
 	s.size += int64(n)
 	s.dirty += int64(n)
@@ -59,7 +81,9 @@ func (s *staged) Write(p []byte) (int, error) {
 	return n, failed("stage", err)
 }
 
-func (s *staged) ReadAt(p []byte, at int64) (int, error) { return s.file.ReadAt(p, at) }
+func (s *staged) ReadAt(p []byte, at int64) (int, error) {
+	return io.NewSectionReader(s.file, 0, s.size).ReadAt(p, at)
+}
 
 // Receive copies the whole backup from r to the temporary file, and returns its size. It first checks that the backup
 // belongs to this group and fits on the disk. It never writes more than the size stated in the backup's manifest.
@@ -71,15 +95,18 @@ func (s *staged) Receive(r io.Reader) (int64, error) {
 	if err := s.store.checkOwner(m); err != nil {
 		return 0, err
 	}
-	// A restore stores the backup twice: here, and again when the member reassembles it from log entries. The log's own
-	// space is not counted, because it may be on another disk.
+	// A restore stores the backup twice: here, and in the log. If the log is on another disk, the next snapshot needs the
+	// same space.
 	size := m.meta().Bytes
 	if free, err := s.store.files.Free(s.dir); err == nil && size > free/2 {
 		return 0, fmt.Errorf("snapshot: %w: a backup of %d bytes needs twice as much in %s, and %d "+
 			"bytes are free", raft.ErrDiskFull, size, s.store.dir, free)
 	}
-	whole := io.MultiReader(bytes.NewReader(m.exportHead()), io.LimitReader(r, size+exportTail))
-	if _, err := io.Copy(s, whole); err != nil {
+	if _, err := s.Write(m.exportHead()); err != nil {
+		return 0, err
+	}
+	rest := size + exportTail
+	if _, err := io.CopyBuffer(s, io.LimitReader(r, rest), make([]byte, min(rest, pieceBytes))); err != nil {
 		return 0, err
 	}
 	if _, err := io.ReadFull(r, make([]byte, 1)); err != io.EOF {
@@ -138,9 +165,16 @@ func (s *staged) Verify() error {
 }
 
 func (s *staged) Close() error {
-	err := s.file.Close()
-	if s.reader.stream != nil {
-		err = errors.Join(err, s.reader.stream.Close())
+	if s.closed {
+		return nil
 	}
-	return failed("remove a staged backup", errors.Join(err, s.store.removeTemporary(s.dir)))
+	s.closed = true
+	var err error
+	if s.reader.stream != nil {
+		err = s.reader.stream.Close()
+	}
+	if s.users.Add(-1) == 0 {
+		err = errors.Join(err, s.file.Close(), s.store.removeTemporary(s.dir))
+	}
+	return failed("remove a staged backup", err)
 }

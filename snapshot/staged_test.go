@@ -143,3 +143,31 @@ func TestVerifyOfABackupShowsProgressAndCanBeStopped(t *testing.T) {
 	require.Equal(t, []int{chunk, chunk}, read)
 	require.NoError(t, staged.Close())
 }
+
+type viewable interface{ View() snapshot.Staged }
+
+func TestViewOfABackupWritesNothingAndOutlivesTheOriginal(t *testing.T) {
+	want := noise(1, chunk+5)
+	stream, files := exported(t, state{"": want}), mem(2)
+	original := stage(t, open(t, files, "snap"), stream, len(stream))
+	view, writes := original.(viewable).View(), files.Count(vfs.OpWrite)
+	require.NoError(t, original.Close())
+	require.NoError(t, original.Close(), "a second call does not take the file from the view")
+
+	_, err := view.Write(stream[:100])
+	require.NoError(t, err)
+	n, err := view.ReadAt(make([]byte, 101), 0)
+	require.ErrorIs(t, err, io.EOF)
+	require.Equal(t, 100, n, "the view has only the bytes that it was given")
+	require.ErrorIs(t, view.Verify(), raft.ErrCorrupt)
+
+	_, err = view.Write(stream[100:])
+	require.NoError(t, err)
+	require.NoError(t, view.Verify())
+	got, err := io.ReadAll(view)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	require.Equal(t, writes, files.Count(vfs.OpWrite))
+	require.NoError(t, view.Close())
+	require.Empty(t, list(t, files, "snap"))
+}

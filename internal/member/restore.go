@@ -80,7 +80,10 @@ func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *
 }
 
 // TrialID returns the ID of the trial ([apply.Trial]) that first tests the backup on one member.
-func (r *Restore) TrialID() uint64 { return ^r.id }
+func (r *Restore) TrialID() uint64 { return TrialID(r.id) }
+
+// TrialID returns the ID of the trial that belongs to the restore with the given ID.
+func TrialID(restore uint64) uint64 { return ^restore }
 
 // Pending returns the ID with which to abort the current phase of the restore: the trial or the real transfer.
 func (r *Restore) Pending() uint64 {

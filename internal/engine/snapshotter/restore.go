@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +29,7 @@ const slowPadding = 200_000
 const sendLogInterval = 5 * time.Second
 
 // Propose submits one log entry of a backup restore, without blocking. It calls done once, with the entry's index and
-// result, or with a [*raft.Error].
+// result, or with a [*raft.Error]. It does not retain data.
 type Propose func(data []byte, done func(at raft.Index, result any, err error))
 
 // Restore replaces the state of the whole group with the backup in r. It first verifies the backup and test-restores it
@@ -50,7 +51,7 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	c := &candidate{ctx: call, backup: backup, inUse: make(chan struct{}, 1)}
 	defer s.discard(c)
 	defer cancel()
-	b := &sender{snapshotter: s, candidate: c, backup: backup, buffer: make([]byte, chunk)}
+	b := &sender{snapshotter: s, candidate: c, backup: backup, chunkBytes: chunk}
 	if err := b.read(ctx, r); err != nil {
 		return raft.NotAppended, err
 	}
@@ -102,7 +103,9 @@ type sender struct {
 	backup      snapshot.Staged
 	size        int64
 	sum         uint32
-	buffer      []byte
+	chunkBytes  int
+	// entry is the buffer for the data of the entry that is being proposed.
+	entry []byte
 	// skipRequests counts the committed no-op entries that have asked the leader to skip ahead.
 	skipRequests int
 }
@@ -114,7 +117,7 @@ func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
 	if to, ok := b.backup.(receiver); ok {
 		b.size, err = to.Receive(r)
 	} else {
-		b.size, err = io.CopyBuffer(b.backup, r, b.buffer)
+		b.size, err = io.CopyBuffer(b.backup, r, make([]byte, b.chunkBytes))
 	}
 	if err = cmp.Or(b.stopCause(ctx), err); err != nil {
 		return fmt.Errorf("read the backup: %w", err)
@@ -187,7 +190,7 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 				b.countSkipRequest(r.Missing())
 				b.admitPadding(ctx, r)
 			}
-			sent := int64(r.Staged()) * int64(len(b.buffer))
+			sent := int64(r.Staged()) * int64(b.chunkBytes)
 			if sent > 0 && sent < b.size && now()-loggedAt >= sendLogInterval {
 				b.snapshotter.log.Info("raft: sending a backup through the log", "sent", sent, "bytes", b.size)
 				loggedAt = now()
@@ -234,15 +237,16 @@ func (b *sender) admitPadding(ctx context.Context, r *member.Restore) {
 }
 
 func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- chunkOutcome) error {
-	p.Chunk.Data = b.buffer[:p.Length]
+	// A chunk's data follows its head, so encode only the head, and read the data into its place.
+	b.entry = slices.Grow(append(b.entry[:0], p.Chunk.Encode()...), p.Length)[:message.RestoreHead+p.Length]
 	// The local state machine also reads b.backup, to validate it. There is no race, because the proposals of that
 	// phase have Length 0 and read nothing here.
 	from := io.NewSectionReader(b.backup, p.Offset, int64(p.Length))
-	if _, err := io.ReadFull(from, p.Chunk.Data); err != nil {
+	if _, err := io.ReadFull(from, b.entry[message.RestoreHead:]); err != nil {
 		return fmt.Errorf("read the local copy of the backup: %w", err)
 	}
 	number := p.Chunk.Number
-	b.snapshotter.o.Propose(p.Chunk.Encode(), func(at raft.Index, result any, err error) {
+	b.snapshotter.o.Propose(b.entry, func(at raft.Index, result any, err error) {
 		outcomes <- chunkOutcome{number, at, result, err}
 	})
 	return nil
@@ -255,14 +259,35 @@ func (s *Snapshotter) Stage() (apply.Staged, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.forApplier(backup), nil
+}
+
+// viewable is a [snapshot.Staged] whose complete file can also serve as the copy that is reassembled from log entries.
+type viewable interface {
+	View() snapshot.Staged
+}
+
+// StageSent implements [apply.Applier].StageSent. The chunks in the log are read from the sender's copy, and the last one
+// has the checksum of the backup as it was received. So if that copy is damaged before a chunk is read from it, all members
+// reject the backup. If it is damaged later, this member stops, as it does after damage to any staged backup.
+func (s *Snapshotter) StageSent(id uint64) apply.Staged {
+	view := s.trials.view(member.TrialID(id))
+	if view == nil {
+		return nil
+	}
+	return s.forApplier(view)
+}
+
+// forApplier wraps a staged backup, so that reading it counts as progress, and fails once the member stops.
+func (s *Snapshotter) forApplier(backup snapshot.Staged) apply.Staged {
 	p, ok := backup.(paceable)
 	if !ok {
-		return staged{backup, loadCounter{s.life, s.o.Loaded}}, nil
+		return staged{backup, loadCounter{s.life, s.o.Loaded}}
 	}
 	life, cancel := context.WithCancel(s.life)
 	counter := loadCounter{life, s.o.Loaded}
 	p.Pace(counter.add)
-	return preloadable{staged{backup, counter}, cancel}, nil
+	return preloadable{staged{backup, counter}, cancel}
 }
 
 // preloadable is a staged backup of package snapshot, which the applier may load in the background. Other stores don't

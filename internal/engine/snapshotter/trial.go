@@ -53,6 +53,19 @@ func (t *trials) find(id uint64) *candidate {
 	return t.waiting[id]
 }
 
+// view returns a view of the backup that waits under the given ID, or nil if there is none or its store has no views. The
+// lock keeps the backup from being closed meanwhile, because Restore removes it from t first.
+func (t *trials) view(id uint64) snapshot.Staged {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c := t.waiting[id]; c != nil {
+		if backup, ok := c.backup.(viewable); ok {
+			return backup.View()
+		}
+	}
+	return nil
+}
+
 // candidate is the local copy of a backup, which this member test-restores before sending it to the group.
 type candidate struct {
 	// ctx is canceled when the Restore call for this backup returns, or the member stops.

@@ -123,8 +123,15 @@ func (a *Applier) replaceStaged(finish func(Staged) error) error {
 // errWaitEnded means that the runner has stopped, or the state machine has failed, during a wait for room.
 var errWaitEnded = errors.New("the wait for room has ended")
 
-// beginStaging creates the temporary copy of a backup.
-func (a *Applier) beginStaging() error {
+// beginStaging creates the temporary copy of a backup for the restore with the given ID, unless this member is the sender
+// and can use the copy from which it sends.
+func (a *Applier) beginStaging(id uint64) error {
+	if a.StageSent != nil {
+		if sent := a.StageSent(id); sent != nil {
+			a.staging.backup = sent
+			return nil
+		}
+	}
 	return a.repeatStaging(func() error {
 		backup, err := a.Stage()
 		if err == nil {

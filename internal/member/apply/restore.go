@@ -95,7 +95,7 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 		a.discard()
 		if a.Stage == nil {
 			err = errors.New("no store for backups")
-		} else if err = a.beginStaging(); err == nil {
+		} else if err = a.beginStaging(c.ID); err == nil {
 			s.RestoringError, s.sum = RestoringError{ID: c.ID, First: e.Index}, raft.NewChecksum()
 			s.term = e.Term
 		}
