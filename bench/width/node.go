@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -136,9 +137,9 @@ func logPages(entries int) (feature, baseline load) {
 		counting(pages, callers(1, func(_, _ int) { read(first, 10*pages) }))
 }
 
-// backedUp returns a member with a state of that size, the name of its backup, and a load that copies that backup.
-func backedUp(mebibytes int) (n *node.Node, backup string, copies load) {
-	n, backup = leaderOf(1, blank{countResult, mebibytes}.machine), filepath.Join(newDir(), "backup")
+// backedUp returns a member with the given state, the name of its backup, and a load that copies that backup.
+func backedUp(state fsm.StateMachine) (n *node.Node, backup string, copies load) {
+	n, backup = leaderOf(1, func() fsm.StateMachine { return state }), filepath.Join(newDir(), "backup")
 	backUp(n, backup)
 	return n, backup, callers(1, func(_, _ int) {
 		from, to := must(os.Open(backup)), must(os.Create(backup+".copy"))
@@ -157,12 +158,25 @@ func backUp(n *node.Node, name string) {
 }
 
 func backups(mebibytes int) (feature, baseline load) {
-	n, backup, copies := backedUp(mebibytes)
+	n, backup, copies := backedUp(blank{countResult, mebibytes})
 	return callers(1, func(_, _ int) { backUp(n, backup) }), copies
 }
 
+// checking is a state machine that can check a backup, so that a restore needs no snapshot for its trial.
+type checking struct{ blank }
+
+func (c checking) CheckBackup(r fsm.SnapshotReader) error { return c.Restore(r) }
+
 func restores(mebibytes int) (feature, baseline load) {
-	n, backup, copies := backedUp(mebibytes)
+	return restoresInto(blank{countResult, mebibytes})
+}
+
+func checkedRestores(mebibytes int) (feature, baseline load) {
+	return restoresInto(checking{blank{countResult, mebibytes}})
+}
+
+func restoresInto(state fsm.StateMachine) (feature, baseline load) {
+	n, backup, copies := backedUp(state)
 	return callers(1, func(_, _ int) {
 		f := must(os.Open(backup))
 		check(n.Restore(ctx, f))

@@ -27,6 +27,7 @@ var rows = []row{
 	{"read-log", "ten entries of a long read", "entries", [2]int{10_000, 100_000}, logPages},
 	{"backup", "a file copy", "MiB", [2]int{4, 40}, backups},
 	{"restore", "a file copy", "MiB", [2]int{4, 40}, restores},
+	{"restore-checked", "a file copy", "MiB", [2]int{4, 40}, checkedRestores},
 	{"host-write", "no Host", "groups", [2]int{10, 1000}, hostWrites},
 
 	{"typed-put", "a Go map and JSON", "records", [2]int{5000, 50_000}, typedPuts},
