@@ -27,11 +27,11 @@ func (n *newBlocks) OpenDirect(name string) (vfs.DirectFile, error) {
 	return newBlocksFile{f, n}, err
 }
 
-func (f newBlocksFile) WriteBlocks(offset, size int64, head, data []byte) error {
+func (f newBlocksFile) WriteBlocks(offset, size int64, data []byte) error {
 	if n := f.counts; offset+size > n.reached {
 		n.reached, n.writes, n.largest = offset+size, n.writes+1, max(n.largest, size)
 	}
-	return f.DirectFile.WriteBlocks(offset, size, head, data)
+	return f.DirectFile.WriteBlocks(offset, size, data)
 }
 
 func TestFewAppendsOfAYoungLogReachNewBlocks(t *testing.T) {

@@ -20,22 +20,19 @@ type direct struct {
 }
 
 const (
-	// maxDirectBytes is the largest append that is copied to an aligned buffer for direct I/O. Larger appends use the
-	// page cache.
-	maxDirectBytes = 1 << 20
-
 	// The first write to a preallocated disk block is slow, because it updates file system metadata. To pay that cost
 	// less often, an append of up to smallBlocks also zeroes room for aheadAppends more of its size. For larger appends,
 	// writing every block twice would cost more than it saves.
 	smallBlocks  = 32
 	aheadAppends = 24
-	// The upper limit keeps an append with its zeros within maxDirectBytes.
+	// The upper limit keeps an append with its zeros within 1 MiB.
 	minAheadBlocks, maxAheadBlocks = 48, 220
 )
 
-// zerosAfter returns how many bytes to zero behind an append that reaches new blocks.
-func zerosAfter(appended, block int64) int64 {
-	if appended > smallBlocks*block {
+// zerosAfter returns how many bytes to zero behind an append that reaches new blocks. A small append among large ones gets no
+// zeros, because the next append would overwrite them all.
+func zerosAfter(appended, usual, block int64) int64 {
+	if max(appended, usual) > smallBlocks*block {
 		return 0
 	}
 	return block * min(max(aheadAppends*appended/block, minAheadBlocks), maxAheadBlocks)
@@ -49,7 +46,7 @@ func (s *stream) writeDirect(seg *segment) (done bool, err error) {
 		d.open(s.files, seg)
 		s.spares.reusing.Store(d.file != nil)
 	}
-	if d.file == nil || len(s.buf) > maxDirectBytes {
+	if d.file == nil {
 		return false, nil
 	}
 	block, end := d.file.BlockBytes(), s.end+int64(len(s.buf))
@@ -57,10 +54,11 @@ func (s *stream) writeDirect(seg *segment) (done bool, err error) {
 	if to > seg.size || !d.loadTail(from, s.end) {
 		return false, nil
 	}
+	blocks := s.wholeBlocks(d.tail, int(to-from))
 	if to > seg.filled {
-		to = min(to+zerosAfter(end-s.end, block), seg.size-seg.size%block)
+		to = min(to+zerosAfter(end-s.end, s.usualAppend, block), seg.size-seg.size%block)
 	}
-	err = d.file.WriteBlocks(from, to-from, d.tail, s.buf)
+	err = d.file.WriteBlocks(from, to-from, blocks)
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, vfs.ErrNoSpace) {
 		d.close()
 		s.spares.reusing.Store(false)

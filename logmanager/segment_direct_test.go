@@ -141,12 +141,12 @@ func (c *countingDirect) OpenDirect(name string) (vfs.DirectFile, error) {
 	return f, err
 }
 
-func (c countedSpare) WriteBlocks(offset, size int64, head, data []byte) error {
+func (c countedSpare) WriteBlocks(offset, size int64, data []byte) error {
 	if c.files.refusal != nil {
 		return c.files.refusal
 	}
 	c.files.zeros += size
-	return c.DirectFile.WriteBlocks(offset, size, head, data)
+	return c.DirectFile.WriteBlocks(offset, size, data)
 }
 
 func TestSpareIsFilledPastThePageCache(t *testing.T) {

@@ -7,14 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-const (
-	// batchBytes limits the payload of a batch, unless a single record is larger. It bounds how much a reader must
-	// scan to find an entry.
-	batchBytes = 64 << 10
-
-	// keepBytes is the largest write buffer that is retained for the next write.
-	keepBytes = 4 << 20
-)
+// batchBytes limits the payload of a batch, unless a single record is larger. It bounds how much a reader must
+// scan to find an entry.
+const batchBytes = 64 << 10
 
 var errUnfinished = errors.New("log store: an earlier write was interrupted by a panic")
 
@@ -106,6 +101,7 @@ func (s *stream) reserve(number uint32, n int) error {
 	if s.fresh() {
 		s.content.addOpening()
 	}
+	s.growBuffer(batchHead + n + alignment)
 	if s.batchStart < 0 {
 		s.beginBatch(number)
 	}
@@ -183,10 +179,7 @@ func (s *stream) sync() error {
 	}
 	s.durable.Store(s.sequence)
 	s.end += int64(len(s.buf))
-	s.buf = s.buf[:0]
-	if cap(s.buf) > keepBytes {
-		s.buf = nil
-	}
+	s.emptyBuffer()
 	s.bufferedBatches = 0
 	return nil
 }

@@ -56,6 +56,10 @@ type stream struct {
 
 	// buf collects the encoded records for the next write to the segment file.
 	buf []byte
+	// blocks is the aligned memory of buf; see segment_buffer.go.
+	blocks []byte
+	// usualAppend is a moving average of the sizes of the writes to the segment files.
+	usualAppend int64
 	// batchStart is the offset in buf of the batch that is being built, or -1 if there is no such batch.
 	batchStart      int
 	open            batch  // the header of the batch that is being built

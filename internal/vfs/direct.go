@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"unsafe"
 )
 
 // DirectFS is an [FS] that may support direct I/O, which bypasses the page cache.
@@ -23,17 +24,27 @@ func UsedElsewhere(files FS, name string) bool {
 	return ok && f.usedElsewhere(name)
 }
 
+// DirectAlignment is the alignment of direct I/O, in files and in memory. It is a multiple of the sector size of nearly every
+// disk. If a disk needs a different alignment, the first direct write fails with errors.ErrUnsupported.
+const DirectAlignment = 4096
+
+// MakeAligned returns memory whose address is a multiple of [DirectAlignment].
+func MakeAligned(size int) []byte { return aligned(make([]byte, size+DirectAlignment))[:size:size] }
+
+// aligned returns the part of b that begins at its first aligned address.
+func aligned(b []byte) []byte { return b[-uintptr(unsafe.Pointer(&b[0]))%DirectAlignment:] }
+
 // DirectFile is a file whose writes are durable when they return.
 type DirectFile interface {
 	io.Closer
-	// BlockBytes returns the size of a block.
+	// BlockBytes returns the size of a block, which divides [DirectAlignment].
 	BlockBytes() int64
-	// WriteBlocks writes the concatenation of head and data at offset, padded with zeros to the given size. Offset and
-	// size must be multiples of the block size.
+	// WriteBlocks writes data at offset, padded with zeros to the given size. Offset and size must be multiples of the
+	// block size. Data that needs no padding, and begins at an aligned address, is not copied.
 	//
 	// After errors.ErrUnsupported or ErrNoSpace, the caller may write the bytes through a [File] instead. Any other
 	// error must be treated like a failed sync, and not retried.
-	WriteBlocks(offset, size int64, head, data []byte) error
+	WriteBlocks(offset, size int64, data []byte) error
 }
 
 // rangeFile is a [File] on an operating system that has system calls for [Prefetch] and [Zero].
@@ -80,7 +91,7 @@ func WriteZerosDirectly(files FS, name string, offset, size int64) error {
 	if block := f.BlockBytes(); offset%block != 0 || size%block != 0 {
 		return errors.ErrUnsupported
 	}
-	return f.WriteBlocks(offset, size, nil, nil)
+	return f.WriteBlocks(offset, size, nil)
 }
 
 // Zero is like [WriteZeros], but faster for a large range. If the system supports it, Zero marks most of the range as

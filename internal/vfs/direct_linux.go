@@ -8,14 +8,9 @@ import (
 	"os"
 	"sync"
 	"syscall"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
-
-// directBlock is the alignment of direct I/O. It is a multiple of the sector size of nearly every disk. If a disk needs
-// a different alignment, the first direct write fails with errors.ErrUnsupported.
-const directBlock = 4096
 
 // OpenDirect supports only ext4 and XFS, including under a container's overlay. Copy-on-write file systems gain
 // nothing from overwrites, and network file systems have their own caching rules.
@@ -64,31 +59,29 @@ type osDirect struct{ f *os.File }
 
 func (d osDirect) Close() error { return wrapFileError(d.f.Close()) }
 
-func (osDirect) BlockBytes() int64 { return directBlock }
+func (osDirect) BlockBytes() int64 { return DirectAlignment }
 
-// blockBuffers pools block-aligned buffers, so that an idle log needs no buffer of its own.
+// blockBuffers pools aligned buffers for padded writes, so that an idle log keeps no memory for its zeros.
 var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // zeroBlocks is the source buffer for writing zeros with direct I/O, with an extra block for alignment. It is never
 // modified, so the operating system allocates no physical memory for it.
-var zeroBlocks [len(zeros) + directBlock]byte
+var zeroBlocks [len(zeros) + DirectAlignment]byte
 
-// aligned returns the part of b that begins at its first block-aligned address.
-func aligned(b []byte) []byte { return b[-uintptr(unsafe.Pointer(&b[0]))%directBlock:] }
-
-func (d osDirect) WriteBlocks(offset, size int64, head, data []byte) error {
-	if len(head)+len(data) == 0 && size <= int64(len(zeros)) {
+func (d osDirect) WriteBlocks(offset, size int64, data []byte) error {
+	if len(data) == 0 && size <= int64(len(zeros)) {
 		return d.write(aligned(zeroBlocks[:])[:size], offset)
+	}
+	if int64(len(data)) == size && len(aligned(data)) == len(data) {
+		return d.write(data, offset)
 	}
 	buffer := blockBuffers.Get().(*[]byte)
 	defer blockBuffers.Put(buffer)
 	if int64(len(*buffer)) < size {
-		*buffer = aligned(make([]byte, 1<<bits.Len64(uint64(size-1))+directBlock))
+		*buffer = MakeAligned(1 << bits.Len64(uint64(size-1)))
 	}
 	b := (*buffer)[:size]
-	n := copy(b, head)
-	n += copy(b[n:], data)
-	clear(b[n:])
+	clear(b[copy(b, data):])
 	return d.write(b, offset)
 }
 

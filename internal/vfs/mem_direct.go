@@ -41,12 +41,12 @@ type memDirect struct {
 
 func (d memDirect) BlockBytes() int64 { return d.block }
 
-func (d memDirect) WriteBlocks(offset, size int64, head, data []byte) error {
-	if offset%d.block != 0 || size%d.block != 0 || int64(len(head)+len(data)) > size {
+func (d memDirect) WriteBlocks(offset, size int64, data []byte) error {
+	if offset%d.block != 0 || size%d.block != 0 || int64(len(data)) > size {
 		return fmt.Errorf("direct write of %d bytes at %d: %w", size, offset, fs.ErrInvalid)
 	}
 	b := make([]byte, size)
-	copy(b[copy(b, head):], data)
+	copy(b, data)
 	if _, err := d.WriteAt(b, offset); err != nil {
 		return err
 	}
