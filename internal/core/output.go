@@ -16,7 +16,7 @@ import (
 type Proposal struct {
 	// ID is chosen by the caller, and must be unique among undecided proposals.
 	ID uint64
-	// Data is the command. The core does not keep a reference to the slice.
+	// Data is the command. The core copies up to [MaxCopiedBytes]. A larger slice becomes the data of the entry, and so must never change.
 	Data []byte
 	// ExpectTerm, if nonzero, is the only term in which the command may be appended.
 	ExpectTerm raft.Term
@@ -39,9 +39,21 @@ type Proposal struct {
 	Retries bool
 }
 
-// command returns a copy of the proposal's command.
+// MaxCopiedBytes is the size of the largest [Proposal.Data] that the core copies. Such commands share one allocation, which
+// costs less than one for each.
+const MaxCopiedBytes = 1 << 10
+
+// lastingData returns the proposal's command in memory that the core may keep.
+func (p *Proposal) lastingData() []byte {
+	if len(p.Data) > MaxCopiedBytes {
+		return p.Data
+	}
+	return bytes.Clone(p.Data)
+}
+
+// command returns the proposal's command in a form that the core may keep.
 func (p *Proposal) command() message.Command {
-	return message.Command{Data: bytes.Clone(p.Data), ExpectTerm: p.ExpectTerm, Kind: p.Kind}
+	return message.Command{Data: p.lastingData(), ExpectTerm: p.ExpectTerm, Kind: p.Kind}
 }
 
 // Placed reports where a proposal was appended or, if Err is set, why it was not. The command is not committed yet:

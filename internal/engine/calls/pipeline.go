@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
@@ -74,7 +75,7 @@ var spareCommands = sync.Pool{New: func() any { return new(submitted) }}
 
 // recycle lets a later Submit reuse a command whose callback has returned, if its only attempt has succeeded.
 func (c *submitted) recycle() {
-	if c.isShared || c.Cause != nil || cap(c.command) > maxKeptCommand {
+	if c.isShared || c.Cause != nil || cap(c.command) > core.MaxCopiedBytes {
 		return
 	}
 	*c = submitted{command: c.command[:0]}
