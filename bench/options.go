@@ -68,6 +68,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	f.SetOutput(usage)
 	cells := f.String("cells", defaultCells, "what to measure: BYTESxCLIENTS (writes), "+
 		"rCLIENTS (reads), lCLIENTS (reads by lease), mBYTESxCLIENTS (nine reads to one write), "+
+		"aBYTESxWRITES (asynchronous writes in flight), oBYTESxWRITES (the same, each applied once), "+
 		"fBYTESxCLIENTS and frCLIENTS (writes and reads on a follower), "+
 		"kBYTESxCLIENTS (writes to servers, with idempotency keys)")
 	names := f.String("systems", systems.NameJraft+","+strings.Join(systems.Ideals[:], ","),
@@ -124,6 +125,9 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		o.systems = append(o.systems, systems.NameServiceBaseline)
 	} else if o.baseline != "" {
 		o.systems = append(o.systems, systems.NameBaseline)
+		if slices.Contains(o.systems, systems.NameTCP) {
+			o.systems = append(o.systems, systems.NameBaselineTCP)
+		}
 	}
 	return o, err
 }

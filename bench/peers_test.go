@@ -52,14 +52,14 @@ func requirePicture(t *testing.T, file string, texts ...string) {
 func TestEveryLibraryReplicates(t *testing.T) {
 	docs, lines := documents(t), filepath.Join(t.TempDir(), "lines")
 	require.NoError(t, run([]string{
-		"-peers", "-cells", "128x1,1024x16,r1,f128x4,fr4", "-baseline", os.Args[0],
+		"-peers", "-cells", "128x1,1024x16,r1,f128x4,fr4,a128x16,o128x16", "-baseline", os.Args[0],
 		"-rounds", "1", "-time", "200ms", "-warm", "50ms",
 		"-dir", t.TempDir(), "-json", lines, "-write", docs,
 	}, strings.NewReader(""), io.Discard, io.Discard))
 
 	all, err := readLines(lines)
 	require.NoError(t, err)
-	require.Len(t, keys(all), 9+7+8+5+5, "the systems that serve each cell")
+	require.Len(t, keys(all), 10+8+9+6+6+5+3, "the systems that serve each cell")
 	for _, m := range only(all, func(m measurement) bool { return m.Type == typeCell }) {
 		require.Positive(t, m.OpsPerSecond, m.System)
 		require.True(t, m.SyncsPerOp > 0 || m.Cell.OnlyReads(), m.System)

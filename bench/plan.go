@@ -41,6 +41,12 @@ func parseCell(text string) (workload.Cell, error) {
 	if k, ok := strings.CutPrefix(text, "k"); ok {
 		c.Kind, rest = workload.KindKeyed, k
 	}
+	if a, ok := strings.CutPrefix(text, "a"); ok {
+		c.Kind, rest = workload.KindAsync, a
+	}
+	if o, ok := strings.CutPrefix(text, "o"); ok {
+		c.Kind, rest = workload.KindAsyncOnce, o
+	}
 	if f, ok := strings.CutPrefix(text, "f"); ok {
 		c.Kind, rest = workload.KindFollowerWrite, f
 	}
@@ -56,6 +62,7 @@ func parseCell(text string) (workload.Cell, error) {
 		return workload.Cell{}, fmt.Errorf("%q is not a cell; "+
 			"examples are 128x64 (writes of 128 bytes by 64 clients), "+
 			"r64 (64 readers), l64 (the same by lease), m128x64 (nine reads to one write), "+
+			"a128x1024 (1024 asynchronous writes in flight), o128x1024 (the same, each applied once), "+
 			"f128x64 and fr64 (on a follower), k128x64 (with idempotency keys)", text)
 	}
 	return c, nil

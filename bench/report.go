@@ -16,7 +16,7 @@ import (
 )
 
 // peerCells are the loads with which -peers measures all libraries.
-const peerCells = "128x1,128x4,128x64,128x1024,16384x1,16384x64,r1,r64,f128x64,fr64"
+const peerCells = "128x1,128x4,128x64,128x1024,a128x1024,o128x1024,16384x1,16384x64,r1,r64,f128x64,fr64"
 
 // tlsCells are the peerCells that are also measured with TLS.
 var tlsCells = []workload.Cell{
@@ -135,7 +135,7 @@ type comparison struct {
 func compare(o options, all []measurement, c circumstances) section {
 	p := comparison{all, o.cells, slices.DeleteFunc(slices.Clone(o.systems), func(s string) bool {
 		// The TLS variants and the -baseline build get no column of their own. They appear only in the table of ratios.
-		return systems.UsesTLS(s) || s == systems.NameBaseline
+		return systems.UsesTLS(s) || s == systems.NameBaseline || s == systems.NameBaselineTCP
 	})}
 	name := "peers"
 	if len(o.dirs) == members {

@@ -33,14 +33,14 @@ func (p comparison) bestPeer(c workload.Cell) (best string) {
 func (p comparison) leads() string {
 	var b strings.Builder
 	b.WriteString("\nRatios of operations per second:\n\n| bytes x clients | best peer | " +
-		"jraft to it | jraft-tcp to it | jraft to the baseline | jraft, TLS to none | " +
-		"jraft-tcp, TLS to none |\n" + strings.Repeat("|---", 7) + "|\n")
+		"jraft to it | jraft-tcp to it | jraft to the baseline | jraft-tcp to the baseline | jraft, TLS to none | " +
+		"jraft-tcp, TLS to none |\n" + strings.Repeat("|---", 8) + "|\n")
 	for _, one := range p.cells {
 		best := p.bestPeer(one)
 		fmt.Fprintf(&b, "| %s | %s |", one.Label(), best)
 		for _, pair := range [][2]string{
 			{systems.NameJraft, best}, {systems.NameTCP, best}, {systems.NameJraft, systems.NameBaseline},
-			{systems.NameTLS, systems.NameJraft}, {systems.NameTCPTLS, systems.NameTCP},
+			{systems.NameTCP, systems.NameBaselineTCP}, {systems.NameTLS, systems.NameJraft}, {systems.NameTCPTLS, systems.NameTCP},
 		} {
 			if r := p.ratio(one, pair[0], pair[1], opsPerSecond); r != 0 {
 				fmt.Fprintf(&b, " %.2f", r)

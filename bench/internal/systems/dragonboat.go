@@ -28,6 +28,8 @@ type dragonboats struct {
 	config   config.NodeHostConfig
 	host     *dragonboat.NodeHost
 	session  *dclient.Session
+	// sessions has the registered sessions of asynchronous writes.
+	sessions []*dclient.Session
 	replica  uint64
 	log      tanCounter
 	// electionTimeout is zero for the usual timeout.

@@ -175,8 +175,15 @@ func (m *member) begin(r control.Request) error {
 	if s, ok := m.system.(*jraft); ok && r.Cell.Kind == workload.KindLease {
 		read = s.readByLease
 	}
+	var submit workload.Submit
+	if s, ok := m.system.(asynchronous); ok && r.Cell.IsAsync() {
+		var err error
+		if submit, err = s.submitter(r.Cell); err != nil {
+			return err
+		}
+	}
 	m.load = workload.Start(workload.Options{
-		Cell: r.Cell, Apply: m.system.apply, Read: read,
+		Cell: r.Cell, Apply: m.system.apply, Read: read, Submit: submit,
 		Spread: r.Spread, Pause: r.Pause, Every: r.Every, CountFailures: r.CountFailures, Timeline: r.Timeline,
 	})
 	m.load.Await(r.For)

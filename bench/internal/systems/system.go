@@ -39,7 +39,7 @@ const (
 	NameTCPTLS = "jraft-tcp-tls"
 	// NameBaseline is another version of jraft. It runs in the executable that the -baseline flag names.
 	NameBaseline = "baseline"
-	// NameBaselineTCP is that version on tcptransport. Only -recovery measures it.
+	// NameBaselineTCP is that version on tcptransport.
 	NameBaselineTCP = "baseline-tcp"
 	NameIdeal       = "ideal"
 	NameIdealAppend = "ideal-append"
@@ -96,6 +96,10 @@ var (
 func Supports(name string, c workload.Cell) bool {
 	if name == NameServiceEmpty {
 		return c.Kind == workload.KindRead
+	}
+	if c.IsAsync() {
+		isBaseline := name == NameBaseline || name == NameBaselineTCP
+		return strings.HasPrefix(name, NameJraft) || name == NameDragonboat || (isBaseline && c.Kind == workload.KindAsync)
 	}
 	if IsService(name) || name == NameEtcdServer {
 		return c.Kind != workload.KindLease && workload.Forwarded[c.Kind] == ""

@@ -13,6 +13,10 @@ const (
 	KindMixed = "mixed"       // nine reads to one write
 	KindKeyed = "keyed write" // with an idempotency key
 
+	// In these kinds, one goroutine keeps Cell.Clients asynchronous writes in flight.
+	KindAsync     = "async write"
+	KindAsyncOnce = "async once"
+
 	KindFollowerWrite = "follower write"
 	KindFollowerRead  = "follower read"
 )
@@ -46,6 +50,9 @@ func (c Cell) String() string {
 func (c Cell) OnlyReads() bool {
 	return c.Kind == KindRead || c.Kind == KindLease || c.Kind == KindFollowerRead
 }
+
+// IsAsync reports whether the writes use a library's asynchronous call.
+func (c Cell) IsAsync() bool { return c.Kind == KindAsync || c.Kind == KindAsyncOnce }
 
 // Label returns the workload's name for a table row. It omits the prefix "write", which most rows would repeat.
 func (c Cell) Label() string { return strings.TrimPrefix(c.String(), KindWrite+" ") }

@@ -14,6 +14,8 @@ type Options struct {
 	// Apply and read send one request, and wait for its answer. They are called concurrently.
 	Apply func(command []byte) error
 	Read  func() error
+	// Submit replaces Apply in an asynchronous cell.
+	Submit Submit
 	// Spread is the time within which the clients start.
 	Spread time.Duration
 	// Pause is how long each client waits between two requests.
@@ -75,8 +77,12 @@ func Start(o Options) *Load {
 	for i := range o.Cell.Clients {
 		one := &client{}
 		l.clients = append(l.clients, one)
-		l.running.Add(1)
-		go l.run(one, uint64(i))
+		if !o.Cell.IsAsync() {
+			l.running.Go(func() { l.run(one, uint64(i)) })
+		}
+	}
+	if o.Cell.IsAsync() {
+		l.running.Go(l.runAsync)
 	}
 	go func() {
 		l.running.Wait()
@@ -86,12 +92,8 @@ func Start(o Options) *Load {
 }
 
 func (l *Load) run(c *client, seed uint64) {
-	defer l.running.Done()
 	chance := rand.New(rand.NewPCG(seed, 1))
-	command := make([]byte, l.options.Cell.Bytes)
-	for i := range command {
-		command[i] = byte(chance.Uint32())
-	}
+	command := l.randomCommand(chance)
 	pool := commandPools[l.options.Cell.Kind]
 	l.Await(time.Duration(chance.Float64() * float64(l.options.Spread)))
 	due := time.Now().Add(l.options.Every * time.Duration(seed) / time.Duration(l.options.Cell.Clients))
@@ -126,19 +128,32 @@ func (l *Load) run(c *client, seed uint64) {
 		} else if c.err != nil {
 			return
 		}
-		c.ops.Add(1)
-		if !reads {
-			c.written++
-		}
-		if phase != phaseMeasured {
-			continue
-		}
-		if reads {
-			c.reads.Record(took)
-		} else {
-			c.writes.Record(took)
-			l.timeline.note(took)
-		}
+		l.count(c, phase, reads, took)
+	}
+}
+
+func (l *Load) randomCommand(chance *rand.Rand) []byte {
+	command := make([]byte, l.options.Cell.Bytes)
+	for i := range command {
+		command[i] = byte(chance.Uint32())
+	}
+	return command
+}
+
+// count records a request that has succeeded, and began in the given phase.
+func (l *Load) count(c *client, phase int32, reads bool, took time.Duration) {
+	c.ops.Add(1)
+	if !reads {
+		c.written++
+	}
+	if phase != phaseMeasured {
+		return
+	}
+	if reads {
+		c.reads.Record(took)
+	} else {
+		c.writes.Record(took)
+		l.timeline.note(took)
 	}
 }
 
