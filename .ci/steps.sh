@@ -1,9 +1,9 @@
 # The steps of .ci/run, which says in which order they run. Each is a function that runs with set -e at the root of the
-# repository. $WORK is a directory for the whole run.
+# repository. $WORK is a directory for the whole run, and the file $RESULTS gets the outcome and the duration of each test.
 . .ci/modules.sh
 
 # gotest is go test, and notes which tests were skipped. It leaves go vet to the step of that name.
-gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" ${quiet:+-quiet} "$WORK/results"; }
+gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" ${quiet:+-quiet} "$RESULTS"; }
 
 # spend_memory collects garbage less often. That saves the simulator about a quarter of its time, and the compiler a tenth.
 spend_memory() { export GOGC=400 GOMEMLIMIT=3GiB; }
@@ -230,6 +230,12 @@ step_demos() {
     go run ./examples/counter --snapshot-every 1000 --kills 2
 }
 
+# A stock client against the gRPC example.
+step_grpcurl() {
+    GOBIN=$WORK go install github.com/fullstorydev/grpcurl/cmd/grpcurl@latest || skip 'grpcurl could not be installed'
+    PATH=$WORK:$PATH gotest ./examples/grpc -run TestGrpcurl
+}
+
 step_format() {
     local files
     files=$(gofmt -l .)
@@ -274,12 +280,12 @@ step_cross() {
     gotest -tags purego ./internal/prefetch
 }
 
+# The step cross finds all other mistakes, so one link for each platform is enough.
 step_crossbuild() {
     local target
     for target in "${platforms[@]}"; do
         echo "$target"
-        GOOS=${target%/*} GOARCH=${target#*/} in_library_and_suites go build ./...
-        GOOS=${target%/*} GOARCH=${target#*/} in_library_and_suites go vet ./...
+        GOOS=${target%/*} GOARCH=${target#*/} go build -o "$WORK/raftctl" ./cmd/raftctl
     done
 }
 
@@ -294,6 +300,7 @@ step_arm64() {
 step_newestgo() {
     local version=${NEWEST_GO:-} code=0
     [[ -n $version ]] || version=$(go list -m -f '{{.Version}}' go@latest) || skip 'the newest Go is unknown: set NEWEST_GO'
+    [[ go$version != "$(go env GOVERSION)" ]] || skip "Go $version is the installed one, with which the gate runs both commands"
     export GOTOOLCHAIN=go$version
     go version || skip "Go $version could not be fetched"
     step_test || code=1
@@ -352,8 +359,10 @@ step_kubernetes() {
 step_seeds() {
     spend_memory
     JRAFT_LONG=1 gotest ./internal/sim -run '^TestScenario|^TestDeterminism' -timeout 0
-    go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-200}" ${FRESH:-} -timeout 0 -v
+    play_seeds -seeds "${SEEDS:-200}"
 }
+
+play_seeds() { go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' "$@" -timeout 0 -v; }
 
 # The step seeds plays a sample of these cases.
 step_pairs() { spend_memory; gotest ./internal/sim -run 'TestPairs$' -pairs 1 -timeout 0; }
@@ -362,7 +371,8 @@ step_pairs() { spend_memory; gotest ./internal/sim -run 'TestPairs$' -pairs 1 -t
 step_matrix() { cd test && gotest ./matrix -run '^TestMatrix$' -cells . -timeout 0; }
 
 step_fresh() {
-    FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds
+    spend_memory
+    play_seeds -fresh -seeds "${SEEDS:-10000}"
     gotest ./internal/sim -run 'TestScenarioOffers$' -from "$(date +%s)" -offer-seeds $((${SEEDS:-10000} / 10)) -timeout 0
     gotest ./internal/sim -run 'TestScenarioPipelines$' -from "$(date +%s)" -pipeline-seeds $((${SEEDS:-10000} / 10)) -timeout 0
     gotest ./node -run TestPipelinesUnderFaults -pipeline-seeds 100 -timeout 0

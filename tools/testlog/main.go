@@ -2,7 +2,7 @@
 //
 //	go test -json ./... | testlog RESULTS
 //
-// prints roughly what go test prints without -json, and appends the outcome of each test to the
+// prints roughly what go test prints without -json, and appends the outcome and duration of each test to the
 // file RESULTS. With the flag -quiet, it fails if a passing package prints anything without t.Log or
 // t.Output. Such noise would bury the message of a test that fails later.
 //
@@ -53,7 +53,11 @@ func main() {
 }
 
 // event is a line of go test -json.
-type event struct{ Action, Package, Test, Output string }
+type event struct {
+	Action, Package, Test, Output string
+	// Elapsed is the duration of a test that has ended, in seconds.
+	Elapsed float64 `json:",omitzero"`
+}
 
 func (e event) name() string { return e.Package + " " + e.Test }
 
