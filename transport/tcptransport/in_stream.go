@@ -4,27 +4,22 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These constants bound the memory that a stream allocates for a message before any of it has arrived. Between them, the
-// bound is the number of bytes that the stream has already carried.
-const (
-	minTrustedBytes = 128 << 10
-	maxTrustedBytes = 2 << 20
-)
+// trustedBytes is how much memory a stream allocates for a message before any of it has arrived.
+const trustedBytes = 128 << 10
 
 // inStream implements [mesh.InStream], the receiving end of a message stream. It decodes a frame while the frame arrives,
-// so that the kernel copies a large message straight into the message's own memory.
+// so that the kernel copies at least half of a large message straight into the message's own memory.
 type inStream struct {
 	r    reader
 	w    io.Writer
 	hold func(bytes int) error // charges the bytes of an incomplete frame to the connection's memory limit
 
-	// carried counts the bytes of all frames so far, up to maxTrustedBytes.
-	carried int
 	// missing is how many bytes of the current frame have not been read.
 	missing int
 	// large is the current frame if it is large enough for reports of its progress, and otherwise nil.
@@ -69,7 +64,6 @@ func (s *inStream) Read(b []byte) (int, error) {
 	}
 	n, err := s.r.Read(b[:min(len(b), s.missing)])
 	s.missing -= n
-	s.carried = min(s.carried+n, maxTrustedBytes)
 	if s.large != nil && err == nil {
 		err = s.hold(n)
 	}
@@ -80,18 +74,35 @@ func (s *inStream) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Take implements [mesh.FrameReader]. If the stream is not trusted with n bytes, the memory doubles with the bytes that
-// arrive.
+// Take implements [mesh.FrameReader]. It allocates a large message only when half of it has arrived, so that memory grows
+// with the bytes that arrive, not with the length that the peer has announced.
 func (s *inStream) Take(n int) ([]byte, error) {
 	var firstHalf []byte
-	if n > max(minTrustedBytes, s.carried) {
-		var err error
-		if firstHalf, err = s.Take(n - n/2); err != nil {
+	if n > trustedBytes {
+		pooled := emptyBuffer(trustedBytes)
+		defer buffers.Put(pooled)
+		if err := s.collect(pooled, n/2); err != nil {
 			return nil, err
 		}
+		firstHalf = *pooled
 	}
 	b := make([]byte, n)
 	copy(b, firstHalf)
 	_, err := io.ReadFull(s, b[len(firstHalf):])
 	return b, err
+}
+
+// collect reads until the buffer has n bytes. It doubles the buffer whenever that is full.
+func (s *inStream) collect(buffer *[]byte, n int) error {
+	for b := *buffer; len(b) < n; *buffer = b {
+		if len(b) == cap(b) {
+			b = slices.Grow(b, min(len(b), n-len(b)))
+		}
+		read, err := s.Read(b[len(b):min(cap(b), n)])
+		if err != nil {
+			return err
+		}
+		b = b[:len(b)+read]
+	}
+	return nil
 }

@@ -58,7 +58,7 @@ const (
 // orderly way.
 var errClosed = fmt.Errorf("the peer closed the connection: %w", io.ErrUnexpectedEOF)
 
-// buffers pools the memory for records that are being written.
+// buffers pools the memory for records that are being written, and for large messages that are arriving.
 var buffers mesh.Buffers
 
 func emptyBuffer(room int) *[]byte {

@@ -124,8 +124,7 @@ func TestAStreamThatIsCutOffHasNoOrderlyEnd(t *testing.T) {
 }
 
 // allocatedByStream returns how many bytes are allocated while a stream is received up to its first error.
-func allocatedByStream(stream []byte) int {
-	in := streamOf(newReader(bytes.NewReader(stream), streamBufferBytes))
+func allocatedByStream(in *inStream) int {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for in.Receive(&mesh.Incoming{MaxMessageBytes: 8 << 20}) == nil {
@@ -141,16 +140,16 @@ func announcement(size uint32) []byte {
 }
 
 func TestMemoryFollowsTheBytesThatHaveArrived(t *testing.T) {
-	const slack = 64 << 10
-	require.Less(t, allocatedByStream(announcement(8<<20)), minTrustedBytes+slack)
-	require.Less(t, allocatedByStream(append(announcement(8<<20), make([]byte, 300<<10)...)), 1<<20)
+	const pooled = 2 * trustedBytes
+	require.Less(t, allocatedByStream(streamOf(readerOf(announcement(8<<20)))), pooled)
+	part := append(announcement(8<<20), make([]byte, 300<<10)...)
+	require.Less(t, allocatedByStream(streamOf(readerOf(part))), 2<<20)
 
+	// Earlier frames earn a stream no trust.
 	frame := appendFrame(nil, &mesh.Outgoing{Msgs: meshtest.Bulk(1 << 20)})
-	history := slices.Repeat(frame, 10)
-	before := allocatedByStream(history)
-	require.Less(t, allocatedByStream(slices.Concat(history, announcement(8<<20)))-before, maxTrustedBytes+slack)
-	require.InDelta(t, len(frame), allocatedByStream(slices.Concat(history, frame))-before, slack,
-		"a stream that has carried large messages allocates the next one once")
+	in := streamOf(newReader(bytes.NewReader(slices.Concat(frame, announcement(1<<20))), streamBufferBytes))
+	require.NoError(t, in.Receive(&mesh.Incoming{MaxMessageBytes: 8 << 20}))
+	require.Less(t, allocatedByStream(in), pooled)
 }
 
 func TestALargeFrameThatIsCutOffIsNotCorrupt(t *testing.T) {
@@ -175,7 +174,7 @@ func FuzzRecords(f *testing.F) {
 			require.Equal(t, h, again)
 		}
 
-		require.LessOrEqual(t, allocatedByStream(b), 2<<20+1000*len(b), "what is trusted, or what has arrived")
+		require.LessOrEqual(t, allocatedByStream(streamOf(readerOf(b))), 2<<20+1000*len(b), "what is trusted, or what has arrived")
 
 		c := newCaller(10)
 		_, call := c.begin(nil)
