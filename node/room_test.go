@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // roomForTenLarge leaves room for ten commands of 1,000 bytes.
@@ -117,6 +118,32 @@ func TestCallsThatWaitForRoomAreBounded(t *testing.T) {
 		open()
 		synctest.Wait()
 		require.Len(t, c.converge(), 10)
+	})
+}
+
+// A call that waits until less than a commit's time is left would trade a safe refusal for an unknown outcome.
+func TestCallsThatWaitForRoomLeaveTimeForTheirCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const deadline, callers = 500 * time.Millisecond, 100
+		c := newMemoryCluster(t, 3, roomForTenLarge)
+		c.setLinks(transport.Link{DelayMin: 50 * time.Millisecond, DelayMax: 50 * time.Millisecond})
+		for _, n := range []*node.Node{c.leader(), c.follower()} {
+			var all sync.WaitGroup
+			var served, unknown atomic.Int64
+			for i := range time.Duration(3 * callers) {
+				all.Go(func() {
+					time.Sleep(i * deadline / callers)
+					if _, err := n.Apply(within(t, deadline), make([]byte, 1000)); err == nil {
+						served.Add(1)
+					} else if raft.OutcomeOf(err) != raft.NotAppended {
+						unknown.Add(1)
+					}
+				})
+			}
+			all.Wait()
+			require.Zero(t, unknown.Load())
+			require.InDelta(t, 125, served.Load(), 75)
+		}
 	})
 }
 

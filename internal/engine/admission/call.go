@@ -70,6 +70,12 @@ func (c Call) runs() time.Duration {
 // ProposeBy returns the time from which a call with a deadline has too little time left for another attempt in an overloaded group.
 func (c Call) ProposeBy(f Facts) time.Duration { return c.Deadline - c.reserve(f) }
 
+// RetryBy returns the time at which a call with a deadline stops waiting for room, if commands now take the given time from their
+// proposal to their result. That figure may be outdated, so the call waits for an eighth of its time in any case.
+func (c Call) RetryBy(f Facts, latency time.Duration) time.Duration {
+	return min(c.ProposeBy(f), max(c.Deadline-latency-latency/4, c.Begun+(c.Deadline-c.Begun)/8))
+}
+
 // IsTooLate reports whether the call has a deadline, and [Call.ProposeBy] has come.
 func (c Call) IsTooLate(f Facts) bool { return c.Deadline != 0 && f.Now >= c.ProposeBy(f) }
 

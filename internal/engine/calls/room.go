@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/engine/admission"
@@ -40,7 +41,8 @@ func (p *Proposer) awaitRoomForRetry(ctx context.Context, a *attempt, timed *cal
 		// Give up while a refusal is still possible. The caller could not resolve an unknown outcome.
 		now := p.env.Now()
 		var cancel context.CancelFunc
-		pause, cancel = context.WithTimeout(ctx, call.ProposeBy(p.admissionFacts(now))-now)
+		until := call.RetryBy(p.admissionFacts(now), time.Duration(p.latencyWhileFull.Load()))
+		pause, cancel = context.WithTimeout(ctx, until-now)
 		defer cancel()
 	}
 	timed.Retry(calltime.Busy)
