@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,4 +51,35 @@ func TestUnstableDigestIsNoDivergence(t *testing.T) {
 			})
 		})
 	}
+}
+
+// exclusive is a journal whose Digest fails until the previous Saver is released, as if both needed the same directory.
+type exclusive struct {
+	digested
+	isTaken *atomic.Bool
+}
+
+type exclusiveSaver struct {
+	slowBytes
+	isTaken *atomic.Bool
+}
+
+func (e exclusive) Digest() (fsm.Saver, error) {
+	if e.isTaken.Swap(true) {
+		return nil, errors.New("the checkpoint exists")
+	}
+	return exclusiveSaver{slowBytes{fmt.Append(nil, e.all()), e.takes}, e.isTaken}, nil
+}
+
+func (s exclusiveSaver) Release() { s.isTaken.Store(false) }
+
+func TestDigestThatAllowsOneSaverIsCompared(t *testing.T) {
+	program := func(o *node.Options) {
+		o.StateMachine = exclusive{digested{&journal{}, time.Second, 0}, new(atomic.Bool)}
+	}
+	onFleet(t, 3, program, func(t *testing.T, f *fleet) {
+		_, err := f.nodes["n2"].Verify(within(t, time.Minute))
+
+		require.NoError(t, err)
+	})
 }

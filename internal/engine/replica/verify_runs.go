@@ -76,16 +76,17 @@ func (r *Replica) runDigests(ctx context.Context, pin apply.PinDigest) []*digest
 	return runs
 }
 
-// awaitDigests waits for the runs, and returns the sum that all of them have found.
+// awaitDigests waits for the runs, and returns the sum that all of them have found. It ignores a later run that has failed,
+// because a Digest may allow only one Saver at a time, as if it names a checkpoint after the applied index.
 func awaitDigests(runs []*digestRun) (message.Sum, error) {
 	for _, run := range runs {
 		<-run.done
 	}
+	if runs[0].err != nil {
+		return message.Sum{}, runs[0].err
+	}
 	for _, run := range runs {
-		switch {
-		case run.err != nil:
-			return message.Sum{}, run.err
-		case run.sum != runs[0].sum:
+		if run.err == nil && run.sum != runs[0].sum {
 			return message.Sum{}, errUnstableDigest
 		}
 	}
