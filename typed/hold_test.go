@@ -3,10 +3,12 @@ package typed_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -125,6 +127,32 @@ func TestABackupActsInAnotherGroupOnlyIfAsked(t *testing.T) {
 		require.NoError(t, n.Restore(ctx, node.Act(bytes.NewReader(backup))))
 		time.Sleep(10 * time.Second)
 		require.Equal(t, []string{"a", "-a"}, describe(a.sent.events()))
+	})
+}
+
+func TestEmptiedMemberKnowsTheBackupOfItsOwnGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, network := newActingApp(), transport.NewNetwork(1)
+		peers := []raft.Peer{{ID: "n1", Addr: "n1:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "n3", Addr: "n3:1"}}
+		start := func(p raft.Peer) (n *node.Node, stop func()) {
+			o := node.Options{ID: p.ID, Dir: t.TempDir(), Peers: peers, Transport: network.Transport(p.Addr),
+				StateMachine: a.NewMachine(), Logger: slog.New(slog.DiscardHandler)}
+			n = must(node.Start(o))
+			stop = sync.OnceFunc(func() { require.NoError(t, errors.Join(n.Stop(context.Background()), o.Transport.Close())) })
+			t.Cleanup(stop)
+			return n, stop
+		}
+		start(peers[0])
+		start(peers[1])
+		n, stop := start(peers[2])
+		must(n.WaitLeader(t.Context()))
+		must(a.grant.Do(t.Context(), n, Grant{"a", time.Hour}))
+		backup := backupOf(t, n)
+		stop()
+		n, _ = start(peers[2])
+		must(n.WaitLeader(t.Context()))
+
+		require.NoError(t, n.Restore(t.Context(), bytes.NewReader(backup)))
 	})
 }
 
