@@ -86,7 +86,7 @@ func TestCommandThatWouldMakeAnIndexHugeIsRefused(t *testing.T) {
 		for _, command := range []*typed.CommandOf[photo, none]{set, replace} {
 			for _, p := range []photo{{Name: long, Tags: manyTags(1000)}, {Owner: long, Tags: manyTags(1000)}} {
 				_, err := command.Do(t.Context(), n, p)
-				require.ErrorContains(t, panicIn(err), "would copy 2000 bytes into each of 1000 keys")
+				require.ErrorContains(t, err, "would copy 2000 bytes into each of 1000 keys")
 				require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 			}
 			must(command.Do(t.Context(), n, photo{Name: long, Tags: manyTags(100)}))

@@ -366,8 +366,8 @@ func (x *Index) checkSize(key string, value []byte) {
 	}
 	list, _, _ := x.list.find(value)
 	if repeated > maxRepeatedPerKey && repeated*list.number > maxRepeatedPerValue {
-		panic(fmt.Sprintf("typed: the index %q would copy %d bytes into each of %d keys; limit the slice or the texts",
-			x.name, repeated, list.number))
+		panic(Misuse(fmt.Sprintf("typed: the index %q would copy %d bytes into each of %d keys; limit the slice or the texts",
+			x.name, repeated, list.number)))
 	}
 }
 

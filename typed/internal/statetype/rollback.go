@@ -120,17 +120,9 @@ func (s *Savepoint) CheckZones(t *Type, localTimes bool) {
 		return
 	}
 	if field := t.packed.NewZonedTime(s.state.Addr().Interface(), s.before.Addr().Interface(), localTimes); field != "" {
-		panic(ZonedTime(field))
+		panic(pack.Misuse("typed: " + field + " would be a time in a zone, which a restart loses, so that members would differ: " +
+			"store its UTC(), and the name of the zone if you need it"))
 	}
-}
-
-// ZonedTime is the value with which [Savepoint.CheckZones] panics. It is the name of a field, and holds none of the state's data.
-type ZonedTime string
-
-// Error implements error.
-func (field ZonedTime) Error() string {
-	return "typed: " + string(field) + " would be a time in a zone, which a restart loses, so that members would differ: " +
-		"store its UTC(), and the name of the zone if you need it"
 }
 
 // Oversized returns the name of a field whose last copy was larger than [MaxSmallBytes], or "". Any goroutine may call it.

@@ -118,7 +118,7 @@ func (c *copier) detach(at *copying, v reflect.Value) {
 	}
 	at.depth++
 	if at.depth > maxCopyDepth {
-		panic(fmt.Sprintf("typed: a %v in the state contains itself, or is nested more than %d levels deep", v.Type(), maxCopyDepth))
+		panic(pack.Misuse(fmt.Sprintf("typed: a %v in the state contains itself, or is nested more than %d levels deep", v.Type(), maxCopyDepth)))
 	}
 	switch k := v.Kind(); {
 	case c.marshals:
