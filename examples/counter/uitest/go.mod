@@ -3,8 +3,8 @@ module github.com/jraft-go/jraft/examples/counter/uitest
 go 1.27.0
 
 require (
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/jraft-go/jraft v0.0.0-20270108190430-79a4e34c7e62
 )
 
