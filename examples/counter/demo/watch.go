@@ -173,44 +173,68 @@ func (w *watcher) change(out http.ResponseWriter, r *http.Request) {
 		http.Error(out, err.Error(), http.StatusBadRequest)
 		return
 	}
-	if w.send(out, r.Context(), r.URL.Path, r.PostForm) == http.StatusOK {
+	a := w.send(r.Context(), r.URL.Path, r.PostForm)
+	if a.status == http.StatusOK {
 		// Stop the processes of the members that the request has removed from the group.
 		w.end(r.PostForm["remove"])
 	}
+	a.writeTo(out)
 }
 
-// send posts an admin request to one running member after another, and copies the first response to out.
-func (w *watcher) send(
-	out http.ResponseWriter, ctx context.Context, path string, form url.Values,
-) (code int) {
+// answer is a member's response to an admin request.
+type answer struct {
+	status int
+	body   []byte
+}
+
+func (a answer) writeTo(out http.ResponseWriter) {
+	out.WriteHeader(a.status)
+	_, _ = out.Write(a.body) // an error means that the page has gone
+}
+
+// changedNothing reports whether the request has certainly failed without an effect.
+func (a answer) changedNothing() bool {
+	var failure struct{ Changed string }
+	return json.Unmarshal(a.body, &failure) == nil && failure.Changed == "no"
+}
+
+// send posts an admin request to one running member after another, and returns the first answer. It passes over a
+// learner's refusal, because only voters may change the group.
+func (w *watcher) send(ctx context.Context, path string, form url.Values) answer {
+	last := answer{http.StatusServiceUnavailable, []byte("no member is running and connected")}
 	for _, p := range w.processes() {
 		if p.State != running {
 			continue
 		}
-		response, err := post(ctx, "http://"+p.http+"/raft"+path, form)
+		a, err := post(ctx, "http://"+p.http+"/raft"+path, form)
 		if err != nil {
 			continue // a retry is safe, because changes are idempotent
 		}
-		defer response.Body.Close()
-		out.WriteHeader(response.StatusCode)
-		_, _ = io.Copy(out, response.Body)
-		return response.StatusCode
+		last = a
+		if a.status != http.StatusForbidden {
+			break
+		}
 	}
-	http.Error(out, "no member is running and connected", http.StatusServiceUnavailable)
-	return http.StatusServiceUnavailable
+	return last
 }
 
-func post(ctx context.Context, address string, form url.Values) (*http.Response, error) {
+func post(ctx context.Context, address string, form url.Values) (answer, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, address,
 		strings.NewReader(form.Encode()))
 	if err != nil {
-		return nil, err
+		return answer{}, err
 	}
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	return http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return answer{}, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	return answer{response.StatusCode, body}, err
 }
 
-// end ends the processes of members that were removed.
+// end ends the processes of members that were removed, or never added.
 func (w *watcher) end(ids []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -230,7 +254,11 @@ func (w *watcher) control(out http.ResponseWriter, r *http.Request) {
 			http.Error(out, err.Error(), http.StatusInternalServerError)
 			return
 		}
-		w.send(out, r.Context(), "/members", change([]*process{p}, nil))
+		a := w.send(r.Context(), "/members", change([]*process{p}, nil))
+		if a.changedNothing() {
+			w.end([]string{p.id})
+		}
+		a.writeTo(out)
 		return
 	}
 	if err := w.do(what, id); err != nil {
