@@ -30,6 +30,11 @@ func (h *handler) changeMembers(
 	if err := h.awaitLeader(ctx); err != nil {
 		return nil, err
 	}
+	if isFromPage(r) {
+		if err := h.checkChangeLasts(changes); err != nil {
+			return nil, err
+		}
+	}
 	c, err := h.node.ChangePeers(ctx, changes...)
 	if err != nil {
 		return nil, err
@@ -119,7 +124,13 @@ func (h *handler) transfer(
 	if err := h.awaitLeader(ctx); err != nil {
 		return nil, err
 	}
-	leader, err := h.node.TransferLeadership(ctx, raft.PeerID(r.Form.Get("to")))
+	to := raft.PeerID(r.Form.Get("to"))
+	if isFromPage(r) {
+		if err := h.checkTransferLasts(to); err != nil {
+			return nil, err
+		}
+	}
+	leader, err := h.node.TransferLeadership(ctx, to)
 	if err != nil {
 		return nil, err
 	}

@@ -44,6 +44,8 @@ var advice = []struct {
 		"stop the process, and start it with a new id and an empty directory"},
 	{clusterhealth.ErrRefused, "conflict", http.StatusConflict,
 		"check /cluster (raftctl members), and repeat the request if it is still needed"},
+	{errWouldUndo, codeManaged, http.StatusConflict,
+		"change the setting behind that first; raftctl makes the change even if it does not last"},
 	{errNoProcess, "no-process", http.StatusNotFound, "correct the id: /cluster (raftctl members) lists the processes"},
 	{errNoDirectory, "no-directory", http.StatusServiceUnavailable,
 		"repeat the request; if this lasts, /cluster (raftctl members) says what the directory needs"},

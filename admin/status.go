@@ -111,8 +111,8 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 	if m := bridge.MachineOf(h.node.StateMachine()); m != nil {
 		out.Undelivered = m.Undelivered()
 	}
-	if h.autopilot != nil {
-		out.Autopilot = h.autopilot()
+	if h.pilot != nil {
+		out.Autopilot = h.pilot.Doing()
 	}
 	reply(w, http.StatusOK, out)
 }

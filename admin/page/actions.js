@@ -1,17 +1,25 @@
 // Sends the changes that the buttons of a group's page ask for, and shows their errors.
 
-import { Refusal, post } from "./api.js";
+import { Refusal, post, program } from "./api.js";
 import { $, fill, folded, join, make, prose, sentence, show } from "./parts.js";
-import { query } from "./places.js";
+import { hosted, query } from "./places.js";
 
 /** @typedef {import("./group.js").Member} Member */
+
+/**
+ * plain replaces the words of an error that are meant for a Go program.
+ * @param {string} text
+ */
+const plain = text => text.replace(/raft: wait in group \S+: context deadline exceeded; /, "")
+  .replaceAll("context deadline exceeded", "the time limit has passed")
+  .replace(/: use SetAddr( or SetPriority)?/, "; raftctl move changes its address");
 
 /** @param {Error} error */
 function showError(error) {
   const mayHaveChanged = "The change may have been made.";
   if (error instanceof Refusal) {
     const outcome = { no: "Nothing was changed.", yes: "The change was made.", maybe: mayHaveChanged }[error.changed ?? ""];
-    fill($("error-text"), [prose(error.message, text => join(sentence(text), outcome, error.next && `What to do: ${error.next}.`))]);
+    fill($("error-text"), [prose(plain(error.message), text => join(sentence(text), outcome, error.next && `What to do: ${error.next}.`))]);
   } else {
     fill($("error-text"), [make("p", "", `There was no answer. ${mayHaveChanged}`), folded("The error", error.message)]);
   }
@@ -104,7 +112,12 @@ export const buttons = [
     press: m => control(m, m.why === "cut off" ? "reconnect" : "cut") },
   { text: () => "Make leader",
     off: m => m.role === "leader" || m.state === "down" || m.kind !== "voter" || m.witness,
-    press: m => post(`transfer${query}`, { to: m.id, timeout: "15s" }) },
+    press: async m => {
+      // Whether the cluster moves this leadership back, or that of another group, can't be told in advance.
+      const question = `Make ${m.id} the leader? Unless the cluster is paused, it spreads the leaders evenly, and may move this one again.`;
+      if (program.clusterPage && hosted !== null && !await confirmed(question, `Make ${m.id} the leader`)) return;
+      return post(`transfer${query}`, { to: m.id, timeout: "15s" });
+    } },
   { text: m => ({ learner: "Promote", "not a member": "Add" }[m.kind] ?? "Demote"),
     off: (m, all) => m.kind === "leaving voter" || m.kind === "unknown" || !m.addr || isLastVoter(m, all) ||
       (m.kind !== "voter" && m.state === "down"),
@@ -115,6 +128,6 @@ export const buttons = [
       return await confirmed(question, `Demote ${m.id}`) && change({ demote: m.id });
     } },
   { text: () => "Remove",
-    off: (m, all) => m.kind === "not a member" || m.kind === "unknown" || isLastVoter(m, all),
+    off: (m, all) => (m.kind === "not a member" && !m.process) || m.kind === "unknown" || isLastVoter(m, all),
     press: async m => await confirmed(`Remove ${m.id} from the group?`, `Remove ${m.id}`) && change({ remove: m.id }) },
 ];

@@ -32,12 +32,6 @@ export function search(parameters) {
   return given.length ? `?${new URLSearchParams(given)}` : "";
 }
 
-/**
- * pageOfProcess returns the relative URL of the page of a process in this cluster.
- * @param {string} id
- */
-export const pageOfProcess = id => `${program.clusterPage}~${encodeURIComponent(id)}/`;
-
 /** @param {string} text */
 function parse(text) {
   try {
@@ -76,12 +70,13 @@ async function request(path, options) {
   throw new NoAnswer(`A proxy or another server has answered instead, with HTTP status ${status}${words && `: ${words}`}`);
 }
 
-/** @type {(path: string, parameters?: Parameters) => Promise<any>} */
-export const get = (path, parameters = {}) =>
-  request(path + search(parameters), { cache: "no-store", signal: AbortSignal.timeout(20_000) });
+/** @type {(path: string, parameters?: Parameters, milliseconds?: number) => Promise<any>} */
+export const get = (path, parameters = {}, milliseconds = 20_000) =>
+  request(path + search(parameters), { cache: "no-store", signal: AbortSignal.timeout(milliseconds) });
 
 /**
- * post has no time limit, because a change can take as long as a new member needs to catch up.
+ * post has no time limit, because a change can take as long as a new member needs to catch up. Its header makes the
+ * process refuse a change that the library would undo.
  * @type {(path: string, form: Record<string, string>) => Promise<any>}
  */
-export const post = (path, form) => request(path, { method: "POST", body: new URLSearchParams(form) });
+export const post = (path, form) => request(path, { method: "POST", headers: { "Raft-Page": "true" }, body: new URLSearchParams(form) });

@@ -1,11 +1,12 @@
 // Shows a cluster: its verdict, its processes by zone, its moves, and a table of some groups. What
 // it loads does not grow with the number of groups, and it wakes none of them.
 
-import { get, pageOfProcess, search } from "./api.js";
+import { get, search } from "./api.js";
 import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
+import { directPage, followLinks, pageOfProcess } from "./links.js";
 import { dismiss, gone, observe, traceOf } from "./losses.js";
-import { $, count, fill, finding, headcount, join, link, make, number, plural, say, sayOf, show, size } from "./parts.js";
-import { findGroup, markListed, paleIfWorse, problemsOf, showTable } from "./table.js";
+import { $, count, fill, finding, headcount, join, link, make, number, plural, say, sayDown, sayOf, show, size } from "./parts.js";
+import { findGroup, markListed, paleIfWorse, problemsOf, showRows, showTable } from "./table.js";
 import { showUsage } from "./usage.js";
 
 /**
@@ -16,6 +17,14 @@ let cluster;
 
 /** @param {string} id */
 const isUp = id => cluster.processes.some((/** @type {any} */ p) => p.id === id && p.state === "up");
+
+let isOld = false;
+
+/**
+ * isLinked reports whether a process is worth a link. While the data is old, that excludes the process that has served it.
+ * @param {string} id
+ */
+const isLinked = id => isUp(id) && !(isOld && id === cluster.id);
 
 /** @param {string[]} voters */
 const running = voters => headcount(voters.filter(isUp).length, voters.length);
@@ -31,7 +40,7 @@ function judge() {
   const all = Object.values(states).reduce((a, b) => a + b), writable = states.ok + states.degraded;
   const troubles = join(
     !directory.quorum && `The directory has no quorum${directory.voters ? `: ${running(directory.voters)}` : ""}.`,
-    say(processes.filter((/** @type {any} */ p) => p.state !== "up").length, "process is down", "processes are down"),
+    sayDown(processes.filter((/** @type {any} */ p) => p.state !== "up").map((/** @type {any} */ p) => p.id)),
     say(states.degraded, "group is degraded", "groups are degraded"),
     say(states.unconfirmed, "group was not seen to work yet", "groups were not seen to work yet"),
   ) || say(health.problems?.length, "problem", "problems");
@@ -67,13 +76,13 @@ function card(p, most, old) {
   const place = make("p", "facts", p.addr);
   if (directory.voters?.includes(p.id)) {
     const role = p.id === directory.leader ? "directory leader" : "directory voter";
-    place.append(", ", up ? link(role, `${pageOfProcess(p.id)}directory/`) : role);
+    place.append(", ", isLinked(p.id) ? link(role, `${pageOfProcess(p.id)}directory/`) : role);
   }
   const own = up ? (health.problems ?? []).filter(f => f.member === p.id && f.kind !== "unconfirmed") : [];
   const troubles = own.length ? [make("p", "facts", make("b", "", [...new Set(own.map(f => f.kind))].join(", ")))] : [];
   const trace = traceOf(p.id) ? [make("p", "facts", traceOf(p.id))] : [];
   return make("div", `member ${old ? "unknown" : !up ? "down" : own.length ? "candidate" : p.drained ? "drained" : ""}`,
-    make("h4", "", up ? link(p.id, pageOfProcess(p.id)) : p.id, make("span", "role", state)),
+    make("h4", "", isLinked(p.id) ? link(p.id, pageOfProcess(p.id)) : p.id, make("span", "role", state)),
     make("div", "log", bar), facts, place, ...troubles, ...trace);
 }
 
@@ -82,8 +91,6 @@ function cardOfGone({ id, addr }) {
   return make("div", "member gone", make("h4", "", id, make("span", "role", "gone")), make("p", "facts", addr),
     make("p", "facts", traceOf(id)), Object.assign(make("button", "", "Dismiss"), { value: id, ariaLabel: `Dismiss ${id}` }));
 }
-
-let isOld = false;
 
 function showZones() {
   const most = Math.max(1, ...cluster.processes.map(p => p.replicas));
@@ -147,7 +154,7 @@ function showShares(states) {
 
 /** @param {any} g */
 function nameOf(g) {
-  const at = g.leader ?? g.replicas?.find(isUp);
+  const at = [g.leader, ...g.replicas ?? []].find(isLinked);
   if (!at || g.state === "creating" || g.state === "deleting") return g.name;
   return link(g.name, pageOfProcess(at) + search({ group: g.group }));
 }
@@ -168,7 +175,10 @@ $("events").onclick = ({ target }) => {
 whenOld(() => {
   isOld = true;
   if (cluster) showZones();
+  showRows();
 });
+
+followLinks(id => directPage(id) + location.search);
 
 // The answer to /cluster waits for the other processes. So the cheaper /status shows whether this process is up.
 await keepAsking(async () => {

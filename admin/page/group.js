@@ -42,6 +42,7 @@ import { headcount, join, majority, sayOf } from "./parts.js";
  * @property {number} delay the time of a read or an increment in milliseconds, or NaN
  * @property {any} [load]
  * @property {string} [group]
+ * @property {boolean} starting the process has found its group, and its member does not run yet
  * @property {boolean} [sleeping]
  * @property {string} [autopilot]
  */
@@ -103,7 +104,8 @@ export function understand(body, before, triedRead) {
   const health = best.health?.leads ? best.health : undefined;
   /** @type {any[][]} */
   const [configuration, processes] = [best.members, body.processes ?? []];
-  const otherwise = informed.length || configuration.length ? "not a member" : "unknown";
+  const starting = Boolean(body.starting && !body.seeking);
+  const otherwise = !starting && (informed.length || configuration.length) ? "not a member" : "unknown";
   const members = [...new Set([configuration, reports, processes].flat().map(m => m.id))].map(id => {
     const itself = (/** @type {{id: string}} */ other) => other.id === id;
     const m = configuration.find(itself) ?? { role: otherwise };
@@ -123,7 +125,7 @@ export function understand(body, before, triedRead) {
   });
   const self = members.find(m => m.id === body.id);
   return {
-    members, configuration, health, self: self?.id ?? "", findings: about(undefined, best.health),
+    members, configuration, health, starting, self: self?.id ?? "", findings: about(undefined, best.health),
     leader: members.some(m => m.id === best.leader && m.state === "down") ? "" : best.leader ?? "",
     term: best.term, group: best.group, sleeping: best.sleeping, autopilot: best.autopilot, load: body.load,
     read: !triedRead || !self || self.witness ? "" : body.read_time ? "worked" : "failed", // a witness serves no reads
@@ -179,7 +181,7 @@ export function countVoters(members) {
  * @param {View} view
  * @returns {import("./knowledge.js").Verdict}
  */
-export function judge({ members: all, self, leader, health, findings, read }) {
+export function judge({ members: all, self, leader, health, findings, read, starting }) {
   const members = all.filter(m => m.kind !== "not a member"), voters = members.filter(m => m.kind === "voter");
   const those = (/** @type {(m: Member) => unknown} */ fits) => members.filter(fits).map(m => m.id);
   const up = voters.filter(m => m.state === "up").length, unknown = voters.filter(m => m.state === "unknown").length;
@@ -196,6 +198,7 @@ export function judge({ members: all, self, leader, health, findings, read }) {
   const outside = why => ({ writes: "no", tab: "no group", headline: `${self} can't write: ${why}.` });
   const has = (/** @type {string} */ kind) => own?.findings.has(kind);
 
+  if (starting) return { writes: "unknown", tab: "starting", headline: `${self} is starting.` };
   if (has("removed")) return outside("it was removed from the group");
   if (own?.kind === "not a member") return outside("it is not a member of a group");
   if (!voters.length) return unsure("no member answers");

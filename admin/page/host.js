@@ -3,12 +3,23 @@
 import { get, program, search } from "./api.js";
 import { countVoters, understand } from "./group.js";
 import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
-import { $, count, fill, finding, join, link, make, number, say, show, showLink, size } from "./parts.js";
-import { markListed, paleIfWorse, problemsOf, showTable } from "./table.js";
+import { directPage, directPageOfProcess, followLinks, otherProcesses, pageOfCluster, serverIsDown } from "./links.js";
+import { $, count, fill, finding, join, link, make, number, say, sayDown, show, showLink, size } from "./parts.js";
+import { markListed, paleIfWorse, problemsOf, showRows, showTable } from "./table.js";
 import { showUsage } from "./usage.js";
 
-const address = group => search({ group });
-const linkTo = group => link(group, address(group));
+/**
+ * address returns the URL of a group's page. While the page's server is down, that is the page of another voter.
+ * @param {string} group
+ * @param {string[]} voters
+ */
+function address(group, voters = []) {
+  const other = serverIsDown() && voters.find(directPage);
+  return (other ? directPageOfProcess(other) : "") + search({ group });
+}
+
+/** @type {(group: string, voters?: string[]) => HTMLElement} */
+const linkTo = (group, voters) => link(group, address(group, voters));
 
 let host, groups = [];
 
@@ -35,10 +46,12 @@ function judge({ groups: states, can_commit: canCommit, problems }, voters) {
   if (host.fault) return { writes: "no", tab: "failed", headline: `No group can write here: this process has failed: ${host.fault}` };
   const all = Object.values(states).reduce((a, b) => a + b), writable = states.ok + states.degraded;
   if (all === 0) return { writes: "unknown", headline: "This process has no groups." };
+  const silent = problems?.filter(f => f.kind === "silent" && f.member).map(f => f.member);
+  const down = sayDown([...new Set(silent)].sort());
   const troubles = join(say(states.unstarted, "is not started", "are not started"),
     say(states.degraded, "is degraded", "are degraded"),
     say(states.removed, "has removed this member", "have removed this member"),
-    say(states.unconfirmed, "was not seen to work yet", "were not seen to work yet"));
+    say(states.unconfirmed, "was not seen to work yet", "were not seen to work yet"), down);
   if (states.unavailable) {
     return { writes: "no", tab: "can't write", headline: join(`${number(states.unavailable)} of ${count(all)} can't write here.`, voters, troubles) };
   }
@@ -132,7 +145,7 @@ function showLeaders() {
 
 function showFindings({ problems = [], warnings = [] }) {
   const item = look => f => make("li", look, make("b", "", count(f.groups)),
-    finding(f), ...f.examples.map(linkTo));
+    finding(f), ...f.examples.map(group => linkTo(group)));
   const all = [...problems.map(item("down")), ...warnings.map(item(""))];
   fill($("events"), all.length ? all : [make("li", "facts",
     "None. Only the leader of a group knows how its other members are.")]);
@@ -142,29 +155,39 @@ function showFindings({ problems = [], warnings = [] }) {
 
 /** @param {any} g */
 const cells = g => [
-  linkTo(g.group), state(g), g.leader ?? "-", String(g.term ?? "-"), number(g.applied ?? 0),
+  linkTo(g.group, g.voters), state(g), g.leader ?? "-", String(g.term ?? "-"), number(g.applied ?? 0),
   g.snapshot_bytes ? size(g.snapshot_bytes) : "-", g.voters?.join(", ") ?? "-", problemsOf(g),
 ];
 
 /** @param {string} prefix */
-const nothing = prefix => [`${host.id} has no such group, but other processes may have it. `,
-  program.clusterPage ? link("Search the whole cluster", program.clusterPage + search({ prefix }))
-    : "Look at their pages, or use raftctl groups."];
+function nothing(prefix) {
+  const hint = `${host.id} has no such group, but other processes may have it. `;
+  if (program.clusterPage) return [hint, link("Search the whole cluster", pageOfCluster() + search({ prefix }))];
+  const others = otherProcesses(id => directPage(id) + search({ prefix }));
+  return others.length ? [hint, "Search on ", ...others] : [hint, "Look at their pages, or use raftctl groups."];
+}
 
 async function allGroups(after) {
   const list = await get("groups", { brief: true, limit: 100_000, after });
   return list.next ? list.groups.concat(await allGroups(list.next)) : list.groups;
 }
 
-const showWayOut = () => showLink($("to-cluster"), program.clusterPage, "The whole cluster");
-whenOld(showWayOut);
+function showWaysOut() {
+  showLink($("to-cluster"), pageOfCluster(), "The whole cluster");
+  followLinks(id => directPageOfProcess(id) + location.search);
+}
+
+whenOld(() => {
+  showWaysOut();
+  showRows();
+});
 
 await keepAsking(async () => {
   host = await get("status");
   introduce({ title: `Raft groups of ${host.id}${host.cluster ? `, cluster ${host.cluster}` : ""}`, source: host.id });
   announce(judge(host.health, await countVotersOfOne(host.health)));
   $("groups").hidden = $("beside").hidden = false;
-  showWayOut();
+  showWaysOut();
   showUsage(host);
   showFindings(host.health);
   paleIfWorse(host.health.groups);

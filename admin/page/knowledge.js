@@ -33,7 +33,7 @@ export const patience = 3000;
 /** A visible page loads at least this often, in milliseconds, unless a load takes about that long. */
 const longestPeriod = 5000;
 /** The pause between two loads in a hidden tab, in milliseconds. */
-const hiddenPause = 10_000;
+export const hiddenPause = 10_000;
 
 /** @type {Feed[]} */
 const feeds = [];

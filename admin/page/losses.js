@@ -1,5 +1,5 @@
 // Remembers the processes that a cluster's page has seen go down. The cluster forgets a dead process once it has rebuilt
-// its replicas. The record is part of the tab's history, so it survives a reload and Back, and nothing else.
+// its replicas. The record is in the tab's session storage, so it lasts while the tab visits other pages.
 
 import { clock, plural } from "./parts.js";
 
@@ -12,8 +12,28 @@ import { clock, plural } from "./parts.js";
  * @property {number} [goneAt] when the cluster no longer listed it
  */
 
+/** One server may show several clusters, each at a path of its own. */
+const key = `sightings at ${location.pathname}`;
+
 /** @type {Map<string, Sighting>} */
-const sightings = history.state ?? new Map();
+let sightings = new Map();
+
+// If the browser's settings forbid storage, the record lasts only as long as the page.
+function load() {
+  try {
+    sightings = new Map(JSON.parse(sessionStorage.getItem(key) ?? "[]"));
+  } catch {}
+}
+
+function store() {
+  try {
+    sessionStorage.setItem(key, JSON.stringify([...sightings]));
+  } catch {}
+}
+
+load();
+// Back may revive this page with an old record, which would bring back a dismissed process.
+addEventListener("pageshow", load);
 
 /**
  * observe compares the processes of a cluster with those that the page has seen.
@@ -35,7 +55,7 @@ export function observe({ processes, directory }) {
     if (s.goneAt || !directory.quorum || processes.some(p => p.id === id)) continue;
     sightings.set(id, { ...s, downAt: s.backAt ? now : s.downAt ?? now, backAt: undefined, goneAt: now });
   }
-  history.replaceState(sightings, "");
+  store();
 }
 
 /** gone returns the processes that have died, and that the cluster no longer lists. */
@@ -61,5 +81,5 @@ export function traceOf(id) {
  */
 export function dismiss(id) {
   sightings.delete(id);
-  history.replaceState(sightings, "");
+  store();
 }

@@ -19,8 +19,8 @@ function addCard(member) {
     link: /** @type {HTMLAnchorElement} */ (make("a", "page")), buttons: buttons.map(() => make("button", "")),
   };
   buttons.forEach((b, i) => onPress(card.buttons[i], () => b.press(card.member)));
-  card.element.append(make("h3", "", member.id, card.role, card.term), make("div", "log", card.bar), card.facts, card.link,
-    card.problems, make("div", "buttons", ...card.buttons));
+  card.element.append(make("h3", "", member.id, card.role, card.term), make("div", "log", card.bar), card.facts,
+    make("div", "buttons", ...card.buttons), card.link, card.problems); // a problem that appears must not move the buttons
   $("members").append(card.element);
   return card;
 }

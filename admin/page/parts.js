@@ -28,6 +28,12 @@ export const sayOf = (ids, one, many) =>
   (ids.length ? `${new Intl.ListFormat("en").format(ids)} ${ids.length === 1 ? one : many}.` : "");
 
 /**
+ * sayDown returns a sentence about the processes that are down, or "" if there are none. It names only a few.
+ * @param {string[]} ids
+ */
+export const sayDown = ids => (ids.length > 3 ? `${number(ids.length)} processes are down.` : sayOf(ids, "is down", "are down"));
+
+/**
  * join joins the sentences that are not empty.
  * @type {(...sentences: (string | false | undefined)[]) => string}
  */

@@ -1,6 +1,7 @@
 // Says where the page of a group is, and where its neighbors are.
 
-import { pageOfProcess, program, search } from "./api.js";
+import { program, search } from "./api.js";
+import { directPage, followLinks, pageAt, pageOfCluster, pageOfProcess } from "./links.js";
 import { $, showLink } from "./parts.js";
 
 /** The ID of the group if it is one of a Host's groups, and otherwise null. */
@@ -16,13 +17,8 @@ export const urlLabel = "admin-url";
  */
 export function pageOf({ id, description }) {
   if (program.clusterPage) return pageOfProcess(id) + (query || "directory/");
-  // Members choose their labels, so a label may hold anything, such as a script.
-  try {
-    const { protocol, origin, pathname } = new URL(description?.labels?.[urlLabel] ?? "");
-    return /^https?:$/.test(protocol) ? `${origin}${pathname.replace(/\/*$/, "/")}${query}` : "";
-  } catch {
-    return "";
-  }
+  const page = pageAt(description?.labels?.[urlLabel]);
+  return page && page + query;
 }
 
 /**
@@ -30,7 +26,9 @@ export function pageOf({ id, description }) {
  * @param {string} self the process that serves the page, or "" while it does not answer
  */
 export function showWaysOut(self) {
-  const { clusterPage } = program;
+  const clusterPage = pageOfCluster();
+  // A process that lacks the group sends the browser on to one that has it.
+  if (clusterPage) followLinks(id => directPage(id) + (query || "directory/"));
   showLink($("all"), clusterPage || (hosted === null ? "" : "./"), "All groups");
   showLink($("to-process"), clusterPage && self && pageOfProcess(self), `Groups of ${self}`);
   showLink($("elsewhere"), clusterPage && query && !self ? clusterPage + query : "", "Look for this group on other processes");

@@ -1,4 +1,5 @@
-// The table of groups on the pages of a Host and a cluster. Its filter is in the URL, so that Back and a reload keep it.
+// The table of groups on the pages of a Host and a cluster. Its filter is in the URL, and its position in the
+// history's state, so that Back and a reload keep both.
 
 import { get, search } from "./api.js";
 import { markOld } from "./knowledge.js";
@@ -22,10 +23,12 @@ let table;
  * The last group of each page before this one.
  * @type {string[]}
  */
-let pages = [];
+let pages = Array.isArray(history.state) ? history.state : [];
 /** @type {string | undefined} */
 let next;
 let asked = 0;
+/** @type {any[]} */
+let rows = [];
 
 const inURL = new URLSearchParams(location.search);
 filter.prefix.value = inURL.get("prefix") ?? "";
@@ -44,8 +47,14 @@ export async function showTable(current) {
   disable($("next"), !next);
   disable($("previous"), pages.length === 0);
   show($("matches"), count(list.total));
-  fill($("rows"), list.groups.map((/** @type {any} */ g) => make("tr", "", ...current.cells(g).map(cell => make("td", "", cell)))));
+  rows = list.groups;
+  showRows();
   fill($("nothing"), list.total === 0 && prefix && !filter.state.value ? [make("span", "", ...current.nothing(prefix))] : []);
+}
+
+/** showRows draws the rows that were last loaded. */
+export function showRows() {
+  fill($("rows"), rows.map(g => make("tr", "", ...(table?.cells(g) ?? []).map(cell => make("td", "", cell)))));
 }
 
 /**
@@ -80,6 +89,7 @@ export function markListed(states) {
 /** @param {string[]} before */
 function turnTo(before) {
   pages = before;
+  history.replaceState(pages, "");
   next = undefined;
   if (table) showTable(table).catch(markOld);
 }

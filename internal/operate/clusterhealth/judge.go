@@ -177,7 +177,7 @@ func (j *viewBuilder) judgeDirectory() {
 		j.problem("", kindDirectory, "this process has no directory yet: %s", j.starting)
 	case !j.quorum:
 		j.problem("", kindDirectory, "the directory has no quorum, or %s does not reach it. Groups "+
-			"keep serving, but none is created, deleted or repaired, and this report is based on the last "+
+			"that have a quorum keep serving, but none is created, deleted or repaired, and this report is based on the last "+
 			"copy of the directory that %[1]s has. Start a majority of its voters %v", j.id, g.Voters)
 	case j.unjoined:
 		j.problem(j.id, kindDirectory, "is not in the directory: see its log if that lasts")

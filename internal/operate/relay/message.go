@@ -22,6 +22,8 @@ type head struct {
 	URL    string `json:"url,omitempty"`
 	Type   string `json:"type,omitempty"`
 	Length int64  `json:"length,omitempty"`
+	// FromPage is [Request].FromPage, in the first message.
+	FromPage bool `json:"from_page,omitempty"`
 
 	// Sends is true if the message carries a chunk of the HTTP request's body.
 	Sends bool `json:"sends,omitempty"`

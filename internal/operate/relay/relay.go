@@ -32,11 +32,16 @@ const (
 // Call sends a message to the [Server] of a process, and returns the answer.
 type Call func(ctx context.Context, to raft.PeerID, message []byte) ([]byte, error)
 
+// PageHeader marks the requests that the buttons of the web page send.
+const PageHeader = "Raft-Page"
+
 // Request holds the parts of an HTTP request that are relayed. Credentials are not among them.
 type Request struct {
 	Method, URL string // the URL is a path and a query
 	Type        string // the Content-Type of the body
 	Length      int64  // the length of the body, or -1 if unknown
+	// FromPage is true if the request has the header [PageHeader].
+	FromPage bool
 	// Body is nil if the request has no body.
 	Body io.Reader
 }
@@ -56,7 +61,7 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 	ended := make(chan struct{})
 	go call.keepAlive(ctx, to, id, ended)
 
-	next := head{ID: id, Method: r.Method, URL: r.URL, Type: r.Type, Length: r.Length}
+	next := head{ID: id, Method: r.Method, URL: r.URL, Type: r.Type, Length: r.Length, FromPage: r.FromPage}
 	var piece []byte
 	for body := r.Body; ; {
 		if body != nil && !next.Sends {

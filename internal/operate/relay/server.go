@@ -134,6 +134,9 @@ func (s *Server) find(from raft.PeerID, h head) (*openRequest, error) {
 		request.Body, request.ContentLength = io.NopCloser(r), h.Length
 		request.Header.Set("Content-Type", h.Type)
 	}
+	if h.FromPage {
+		request.Header.Set(PageHeader, "true")
+	}
 	if s.open[from] == nil {
 		s.open[from] = map[uint64]*openRequest{}
 	}
