@@ -59,13 +59,19 @@ func TestPageOfACluster(t *testing.T) {
 
 	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next[aria-disabled=false]"))))
 	await(t, ctx, "the second page", says("#rows a", "shard-0025"))
+	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#rows a"))))
+	await(t, ctx, "a group", says("#title", "Raft group shard-0025"))
+	do(t, ctx, script(`history.back()`))
+	await(t, ctx, "the cluster", says("#title", "Raft cluster"))
+	do(t, ctx, chromedp.Reload()) // the browser may have kept the whole page
+	await(t, ctx, "the second page again", says("#rows a", "shard-0025"))
 	must(chromedp.Do(ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "shard-001")))
 	await(t, ctx, "the filter", says("#matches", "10 groups")+"&&"+says("#rows a", "shard-0010"))
 
 	starts.Lock()
 	defer starts.Unlock()
 	must(all[2].Stop(t.Context()))
-	await(t, ctx, "the lost process", summary("1 process is down")+"&&"+says(".member.down", "n3"))
+	await(t, ctx, "the lost process", summary("n3 is down")+"&&"+says(".member.down", "n3"))
 	await(t, ctx, "the repair", says("#moves", "from n3"))
 	photograph(t, ctx, "cluster.png", "light")
 	must(chromedp.Do(ctx, chromedp.EmulateViewport(390, 800)))

@@ -112,3 +112,47 @@ func TestTwoElectionsShareAPause(t *testing.T) {
 	await(t, ctx, "both elections", `document.querySelector("#acknowledged").textContent > 22`)
 	await(t, ctx, "one pause", `document.querySelector("#events").textContent.split("For 700 ms").length === 2`)
 }
+
+// confirm presses a button, and agrees to its question.
+func confirm(t *testing.T, ctx context.Context, name string) {
+	t.Helper()
+	press(t, ctx, name)
+	do(t, ctx, chromedp.Click(chromedp.CSS("dialog[open] #yes")))
+}
+
+func TestDemoPromotesItsFirstMember(t *testing.T) {
+	ctx := openDemo(t)
+	confirm(t, ctx, "Demote n1")
+	await(t, ctx, "a learner", says("#events", "n1 (learner)"))
+
+	press(t, ctx, "Promote n1")
+
+	await(t, ctx, "three voters", summary("1 voter to spare")+`&& document.querySelector("#error").hidden`)
+}
+
+func TestDemoEndsANewMemberThatWasNotAdded(t *testing.T) {
+	ctx := openDemo(t)
+	press(t, ctx, "Kill -9 n1")
+	press(t, ctx, "Kill -9 n2")
+	await(t, ctx, "the lack of a leader", says("#members", "voters are up"))
+
+	do(t, ctx, chromedp.Click(chromedp.CSS("#new")))
+
+	await(t, ctx, "a refusal in plain words", says("#error", "Nothing was changed")+"&& !"+says("#error", "context"))
+	await(t, ctx, "the same processes", `document.querySelectorAll(".member").length === 3`)
+	inspect(t, ctx, "refused")
+}
+
+func TestButtonsStayInPlaceAfterAKill(t *testing.T) {
+	ctx := openDemo(t)
+	do(t, ctx, chromedp.EmulateViewport(1200, 800))
+	const tops = `[...document.querySelectorAll(".buttons")].map(e => e.getBoundingClientRect().top).join()`
+	await(t, ctx, "increments", says("#verdict", "exactly once"))
+	before := await(t, ctx, "the buttons", tops)
+
+	press(t, ctx, "Kill -9 n2")
+
+	await(t, ctx, "the problem", says(".member.down .problems", "nreachable")+"&&"+says(".member.down .facts", "behind"))
+	await(t, ctx, "the buttons at "+before, fmt.Sprintf("%s === %q", tops, before))
+	inspect(t, ctx, "killed")
+}

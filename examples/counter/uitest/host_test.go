@@ -123,6 +123,7 @@ func TestNeighborsOnTheMapStayApart(t *testing.T) {
 		"/status": func() string {
 			return `{"id": "n1", "groups": {"leading": 0}, "health": {"groups": {"ok": 0, "degraded": 3, "unconfirmed": 1}}}`
 		},
+		"/links": func() string { return "{}" },
 		"/groups": func() string {
 			return `{"total": 4, "groups": [{"group": "a", "state": "degraded"}, {"group": "b", "state": "degraded"},
 				{"group": "c", "state": "degraded"}, {"group": "d", "state": "unconfirmed"}]}`

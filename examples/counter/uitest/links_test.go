@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
@@ -95,6 +97,14 @@ func TestNoDeadEndsInACluster(t *testing.T) {
 		follow(t, ctx, "The whole cluster")
 		await(t, ctx, "the cluster", onCluster)
 	})
+	t.Run("a transfer that the cluster may undo", func(t *testing.T) {
+		ctx := openBob(t)
+		follower := await(t, ctx, "a follower", `document.querySelector(".member.follower h3")?.firstChild.data`)
+		press(t, ctx, "Make leader "+follower)
+		await(t, ctx, "a warning", says("dialog[open]", "may move this one again"))
+		do(t, ctx, chromedp.Click(chromedp.CSS("#yes")))
+		await(t, ctx, "the transfer", says("#events", follower+" leads"))
+	})
 	t.Run("back to the search", func(t *testing.T) {
 		ctx := openBob(t)
 		do(t, ctx, script(`history.back()`))
@@ -166,4 +176,82 @@ func TestNoDeadEndsOnAHost(t *testing.T) {
 	await(t, ctx, "the follower's page", says("#usage", "On "+follower))
 	follow(t, ctx, "Open the page of the leader")
 	await(t, ctx, "the leader's verdict", summary("All members answer"))
+}
+
+// withLogin lets the browser open the pages of all processes, by visiting each once with the password.
+func withLogin(t *testing.T, all []*process) context.Context {
+	ctx := visit(t, "about:blank")
+	for _, p := range all {
+		do(t, ctx, chromedp.Navigate(p.page()))
+	}
+	return ctx
+}
+
+// isAt is true when the page comes from a process itself.
+func isAt(p *process) string { return fmt.Sprintf("location.host === %q", p.web) }
+
+func TestSearchOnAHostLeadsToOtherProcesses(t *testing.T) {
+	all := startShards(t, launch.Build(t, aHost.dir), 4)
+	ctx := visit(t, all[0].page())
+	await(t, ctx, "the Host", summary(aHost.well))
+
+	do(t, ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "01-of-4"))
+	await(t, ctx, "links", texts("#nothing a", "n2|n3|n4"))
+	inspect(t, ctx, "search")
+	do(t, ctx, chromedp.Click(chromedp.CSS("#nothing a")))
+
+	await(t, ctx, "the group on n2", isAt(all[1])+"&&"+texts("#rows a", "01-of-4"))
+}
+
+// TestLinksOutliveThePagesServer kills the process that serves a page. For a group of a cluster, that process only relays.
+func TestLinksOutliveThePagesServer(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		deployment
+		// path leads to the page, and title is a part of the title of the same page on n2.
+		path, title string
+		// links finds links that must lead past the dead process.
+		links string
+	}{
+		{"Host", aHost, "", "Raft groups of n2", "#rows a"},
+		{"cluster", aCluster, "", "as n2 sees it", "#rows a, #zones a"},
+		{"process of a cluster", aCluster, "~n3/", "Raft groups of n2", "#rows a, #to-cluster"},
+		{"group of a cluster", aCluster, "?group=bob", "Raft group bob", "#all, a.page:not([hidden], [href*='~n1/'])"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			all := c.start(t, launch.Build(t, c.dir), 3)
+			ctx := withLogin(t, all)
+			do(t, ctx, chromedp.Navigate(all[0].page()+c.path))
+			await(t, ctx, "the status and direct links", summary("can write")+"&&"+texts("#others a", "n2|n3"))
+			linksAt := func(condition string) string {
+				return fmt.Sprintf(`(all => all.length && all.every(a => a.host %s location.host))([...document.querySelectorAll(%q)])`,
+					condition, c.links)
+			}
+			await(t, ctx, "links that work if the browser reaches only n1", linksAt("==="))
+			inspect(t, ctx, "well")
+
+			all[0].Kill()
+
+			await(t, ctx, "links past n1", summary("does not answer")+"&&"+linksAt("!=="))
+			inspect(t, ctx, "dead")
+			do(t, ctx, chromedp.Click(chromedp.CSS("#others a")))
+			await(t, ctx, "the page on n2", isAt(all[1])+"&&"+says("#title", c.title))
+		})
+	}
+}
+
+func TestPageWithoutItsScriptSaysToReload(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/parts.js" {
+			http.Error(w, "the proxy has lost the process", http.StatusBadGateway)
+			return
+		}
+		admin.Page().ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	ctx := visit(t, "about:blank")
+	for _, page := range []string{"/", "/host.html", "/cluster.html"} {
+		do(t, ctx, chromedp.Navigate(server.URL+page))
+		await(t, ctx, "a hint on "+page, summary("reload the page"))
+	}
 }

@@ -172,6 +172,18 @@ func TestLostQuorumOfManyGroups(t *testing.T) {
 	}
 }
 
+func TestHeadlineOfAHostNamesADeadProcess(t *testing.T) {
+	t.Setenv("SHARDS_PASSWORD", "secret")
+	all := startShards(t, launch.Build(t, aHost.dir), 3)
+	post(t, all[0].page()+"transfer?group=00-of-4&to=n1") // only a leader knows about the other members
+	ctx := visit(t, all[0].page())
+	await(t, ctx, "a page that is well", summary(aHost.well))
+
+	all[1].Kill()
+
+	await(t, ctx, "the process", summary("n2 is down"))
+}
+
 // TestSleepingGroupMissesItsMembers pauses processes, which closes no connection.
 func TestSleepingGroupMissesItsMembers(t *testing.T) {
 	all := startTenants(t, launch.Build(t, aCluster.dir), 3)
@@ -203,6 +215,10 @@ func TestADeadProcessLeavesATrace(t *testing.T) {
 	inspect(t, ctx, "gone")
 	do(t, ctx, chromedp.Reload())
 	await(t, ctx, "the trace after a reload", trace)
+	follow(t, ctx, "bob")
+	await(t, ctx, "a group", says("#title", "Raft group bob."))
+	follow(t, ctx, "All groups")
+	await(t, ctx, "the trace after the visit of a group", trace)
 	press(t, ctx, "Dismiss n2")
 	await(t, ctx, "no trace", `!document.body.innerText.includes("n2")`)
 }

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 
 	"github.com/jraft-go/jraft/internal/test/launch"
 )
@@ -56,4 +59,39 @@ func TestPageOfAHostWithAFullDisk(t *testing.T) {
 			return Response.json(status);
 		};`))
 	await(t, ctx, "the headline", summary("Writes may fail here")+"&&"+summary("disk-full in 2 groups"))
+}
+
+func TestDemotionOfAWitnessIsRefused(t *testing.T) {
+	all := startServices(t, launch.Build(t, aGroup.dir), 3)
+	all[2].Kill()
+	all[2].start("--dir", t.TempDir(), "--witness")
+	post(t, all[0].page()+"bootstrap")
+	post(t, all[0].page()+"transfer?to=n1")
+	ctx := visit(t, all[0].page())
+	await(t, ctx, "a group that is well", summary("n1 leads. All members answer. 1 voter to spare"))
+
+	confirm(t, ctx, "Demote n3")
+
+	await(t, ctx, "the reason", says("#error", "The autopilot would undo the change (promote n3: the group has 2 voters and should have 3)")+
+		"&&"+says("#error", "Nothing was changed"))
+	await(t, ctx, "the same voters", "!"+says("#events", "learner"))
+	do(t, ctx, chromedp.Click(chromedp.CSS("#add summary")), chromedp.SendKeys(chromedp.CSS("[name=id]"), "n4"))
+	await(t, ctx, "typed text in the color of text",
+		`getComputedStyle(document.querySelector("[name=id]")).color === getComputedStyle(document.body).color`)
+	inspect(t, ctx, "refused")
+}
+
+// TestPageOfAMemberThatRestarts uses a fixed status, because a real member may start between two requests of the page.
+func TestPageOfAMemberThatRestarts(t *testing.T) {
+	var status atomic.Value
+	status.Store(`{"id": "b", "leader": "b", "role": "leader", "term": 1, "log": {}, "read_time": "1ms",
+		"members": [{"id": "b", "role": "voter"}]}`)
+	ctx := openRoutes(t, "/", map[string]func() string{"/status": func() string { return status.Load().(string) }})
+	await(t, ctx, "the member", summary("b leads"))
+
+	status.Store(`{"id": "b", "role": "learner", "log": {}, "members": [], "starting": true, "autopilot": "the member is starting",
+		"health": {"problems": [{"member": "b", "kind": "no-leader", "text": "the member does not run yet"}]}}`)
+
+	await(t, ctx, "the headline", texts("#summary", "b is starting.")+`&& !document.body.innerText.includes("not a member")`)
+	inspect(t, ctx, "starting")
 }
