@@ -83,6 +83,9 @@ const (
 // allocate if dst has [EncodedBytes] of spare capacity. If the message has an invalid id or no body, [Decode] will
 // reject the result.
 func Encode(dst []byte, m *raft.Message) []byte {
+	if head, ok := m.Body.(message.HeadOf); ok {
+		return encodeHead(dst, head.Message)
+	}
 	dst = encodeHead(dst, m)
 	entries := message.EntriesOf(m.Body)
 	for i := range entries {
@@ -90,8 +93,6 @@ func Encode(dst []byte, m *raft.Message) []byte {
 	}
 	return dst
 }
-
-func init() { message.EncodeHead = encodeHead }
 
 // encodeHead appends the part of the message's encoding that precedes the frames of its entries.
 func encodeHead(dst []byte, m *raft.Message) []byte {

@@ -39,6 +39,9 @@ func EntriesOf(body raft.Body) []raft.Entry {
 	return nil
 }
 
-// EncodeHead appends the part of a message's wire encoding that precedes the frames of [EntriesOf] its body. Package
-// transport sets it, so that the transports can send entries without a copy, and the public API needs no name for that.
-var EncodeHead func(dst []byte, m *raft.Message) []byte
+// HeadOf is never sent. As the body of a message, it makes transport.Encode append only the part of Message's encoding
+// that precedes the frames of its entries. The transports use it to send entries without a copy.
+type HeadOf struct{ Message *raft.Message }
+
+// Bulk implements [raft.Body].
+func (HeadOf) Bulk() bool { return false }

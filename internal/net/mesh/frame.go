@@ -84,11 +84,16 @@ func (f *Outgoing) InsertedBytes() (bytes int) {
 		return 0
 	}
 	for i := range f.Msgs {
-		entries := message.EntriesOf(f.Msgs[i].Body)
-		for j := range entries {
-			if isInserted(&entries[j]) {
-				bytes += len(entries[j].Data)
-			}
+		bytes += insertedBytes(&f.Msgs[i])
+	}
+	return bytes
+}
+
+func insertedBytes(m *raft.Message) (bytes int) {
+	entries := message.EntriesOf(m.Body)
+	for i := range entries {
+		if isInserted(&entries[i]) {
+			bytes += len(entries[i].Data)
 		}
 	}
 	return bytes
@@ -98,20 +103,32 @@ func isInserted(e *raft.Entry) bool { return len(e.Data) >= minInsertBytes }
 
 func (f *Outgoing) appendMessages(b []byte, inserts *[]Insert) []byte {
 	for i := range f.Msgs {
-		at, inserted := len(b), 0
-		b = message.EncodeHead(append(b, 0, 0, 0, 0), &f.Msgs[i])
-		entries := message.EntriesOf(f.Msgs[i].Body)
-		for j := range entries {
-			e := &entries[j]
-			if inserts == nil || !isInserted(e) {
-				b = e.AppendFrame(b)
-				continue
-			}
-			b = e.AppendFrameHead(b)
-			*inserts = append(*inserts, Insert{len(b), e.Data})
-			inserted += len(e.Data)
+		m, at := &f.Msgs[i], len(b)
+		b = append(b, 0, 0, 0, 0)
+		inserted := 0
+		if inserts != nil {
+			inserted = insertedBytes(m)
+		}
+		if inserted == 0 {
+			b = transport.Encode(b, m)
+		} else {
+			b = appendMessageAround(b, m, inserts)
 		}
 		binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-lengthBytes+inserted))
+	}
+	return b
+}
+
+func appendMessageAround(b []byte, m *raft.Message, inserts *[]Insert) []byte {
+	b = transport.Encode(b, &raft.Message{Body: message.HeadOf{Message: m}})
+	entries := message.EntriesOf(m.Body)
+	for i := range entries {
+		if e := &entries[i]; isInserted(e) {
+			b = e.AppendFrameHead(b)
+			*inserts = append(*inserts, Insert{len(b), e.Data})
+		} else {
+			b = e.AppendFrame(b)
+		}
 	}
 	return b
 }
