@@ -67,14 +67,19 @@ func steady(o *node.Options) {
 }
 
 // start returns the members of a new group, with the leader first.
-func start(count int, newMachine func() fsm.StateMachine) (members []*node.Node) {
+func start(count int, newMachine func() fsm.StateMachine) []*node.Node {
 	peers, links := listen(count)
+	return startOn(peers, links, newMachine)
+}
+
+// startOn is start with the given transports.
+func startOn(peers []raft.Peer, links []transport.Transport, newMachine func() fsm.StateMachine) (members []*node.Node) {
 	for i, p := range peers {
 		o := node.Options{
 			ID: p.ID, Dir: newDir(), Transport: links[i], Peers: peers, Bootstrap: node.BootstrapIfEmpty, StateMachine: newMachine(),
 		}
 		steady(&o)
-		if count == 1 {
+		if len(peers) == 1 {
 			o.ElectionTimeout = 100 * time.Millisecond // a sole voter's first write and its restore wait for that long
 		}
 		members = append(members, must(node.Start(o)))

@@ -48,6 +48,17 @@ func largeWrites(kibibytes int) (feature, baseline load) {
 	return writes(leaderOf(3, newCounter), 4, cmd), hashicorpWrites(upstream, 4, cmd)
 }
 
+// waitingWrites has room for 64 of its commands.
+func waitingWrites(count int) (feature, baseline load) {
+	n, cmd := leaderOf(3, newCounter), make([]byte, 255<<10)
+	write := func(_, _ int) {
+		limited, cancel := context.WithTimeout(ctx, time.Hour)
+		defer cancel()
+		must(n.Apply(limited, cmd))
+	}
+	return callers(count, write), callers(busy, write)
+}
+
 func followerWrites(count int) (feature, baseline load) {
 	members := start(3, newCounter)
 	return writes(members[1], count, command), writes(members[0], count, command)
