@@ -34,8 +34,8 @@ func (t *Transport) serviceDesc() *grpc.ServiceDesc {
 }
 
 // serverReadBytes is the read buffer size of each connection of the transport's own server. It is large so that large
-// frames need few reads.
-const serverReadBytes = 128 << 10
+// frames need few reads. Strangers get such a buffer too, so a larger one would raise the memory that they can take.
+const serverReadBytes = 64 << 10
 
 func (t *Transport) serverOptions() []grpc.ServerOption {
 	creds := insecure.NewCredentials()
