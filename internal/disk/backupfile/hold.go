@@ -35,8 +35,8 @@ func (b *Backup) NeedsAnswer(life uint64) bool {
 }
 
 // Admit returns the backup in r as a group must load it, or [ErrNeedsAnswer]. Every restore and import calls it. See
-// [Backup.NeedsAnswer] for life.
-func Admit(r io.Reader, life uint64) (io.Reader, error) {
+// [Backup.NeedsAnswer] for life, which is called only for a backup that acts.
+func Admit(r io.Reader, life func() uint64) (io.Reader, error) {
 	if a, ok := r.(Answered); ok {
 		if a.Hold {
 			return snapshot.HoldExport(a.Reader)
@@ -50,7 +50,7 @@ func Admit(r io.Reader, life uint64) (io.Reader, error) {
 		// The snapshot store refuses this file, unless the store has a format of its own.
 	case err != nil:
 		return nil, err
-	case b.NeedsAnswer(life):
+	case b.Acts() && b.NeedsAnswer(life()):
 		return nil, ErrNeedsAnswer
 	}
 	return io.MultiReader(&consumed, r), nil
