@@ -21,7 +21,7 @@ func (s *stream) bufferOffset() int { return int(s.end % vfs.DirectAlignment) }
 func (s *stream) growBuffer(n int) {
 	offset := s.bufferOffset()
 	if need := offset + len(s.buf) + n + vfs.DirectAlignment; need > len(s.blocks) {
-		s.blocks = vfs.MakeAligned(max(need+need/4, 2*len(s.blocks)))
+		s.blocks = vfs.MakeAligned(need + need/4)
 	} else if cap(s.buf) > 0 && &s.buf[:1][0] == &s.blocks[offset] {
 		return
 	}
