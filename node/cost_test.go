@@ -134,7 +134,7 @@ func TestCostOfAnIdleMember(t *testing.T) {
 		s := newScales(t)
 		fresh, used := s.weigh(groups)
 		t.Logf("%d bytes a member, %d after use", fresh.heap/members, used.heap/members)
-		require.Less(t, used.heap/members, 32_000, "with a share of the Hosts' buffers")
+		require.Less(t, used.heap/members, 32<<10, "the bound of docs/internals/HOSTS.md, with a share of the Hosts' buffers")
 		require.Less(t, used.goroutines, groups/2, "the process has others")
 		require.Less(t, used.files, groups/2, "the logs may have grown")
 		for _, h := range s.hosts {
