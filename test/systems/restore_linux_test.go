@@ -5,9 +5,11 @@ import (
 	"context"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -27,6 +29,14 @@ func (z *zeros) Restore(r fsm.SnapshotReader) error {
 	n, err := io.Copy(io.Discard, r)
 	z.n.Store(n)
 	return err
+}
+
+// atEnd is an empty reader that calls the function.
+type atEnd func()
+
+func (f atEnd) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
 }
 
 // A disk that a restore has filled has no room for the abort either, and no snapshot is taken until
@@ -50,7 +60,7 @@ func TestLongRestoreThatFillsTheDisk(t *testing.T) {
 		disk := mount(t, system, 256)
 		n := startOn(disk+"/n1", &state)
 		awaitSpare(t, disk+"/n1")
-		// Enough for the two copies that a restore checks for, but not for the log besides.
+		// Enough for the two copies that a restore checks for. Once the backup is read, another program takes half of the log's room.
 		require.NoError(t, os.WriteFile(disk+"/free", make([]byte, 90<<20), 0o600))
 		fill(t, disk)
 		require.NoError(t, os.Remove(disk+"/free"))
@@ -58,7 +68,8 @@ func TestLongRestoreThatFillsTheDisk(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		ended := make(chan error)
-		go func() { ended <- n.Restore(ctx, bytes.NewReader(backup.Bytes())) }()
+		late := sync.OnceFunc(func() { assert.NoError(t, os.WriteFile(disk+"/late", make([]byte, 32<<20), 0o600)) })
+		go func() { ended <- n.Restore(ctx, io.MultiReader(bytes.NewReader(backup.Bytes()), atEnd(late))) }()
 		eventually(t, "the disk is full", func() bool { return n.Status().DiskFull })
 		cancel()
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(<-ended))
