@@ -19,12 +19,12 @@ func TestCheckQuiet(t *testing.T) {
 		"a long stray line":  {[]string{"a long ", "    line\n"}, "pass", "near TestA: a long     line"},
 		"a failure":          {[]string{"panic: oops\n"}, "fail", ""},
 	} {
-		events := []event{{"output", "p", "TestA", "=== RUN   TestA\n"}}
+		events := []event{{"output", "p", "TestA", "=== RUN   TestA\n", 0}}
 		for _, text := range c.printed {
-			events = append(events, event{"output", "p", "TestA", text}, event{"output", "other", "", "PASS\n"})
+			events = append(events, event{"output", "p", "TestA", text, 0}, event{"output", "other", "", "PASS\n", 0})
 		}
-		events = append(events, event{"output", "p", "TestA", "--- PASS: TestA (0.00s)\n"}, event{"pass", "p", "TestA", ""},
-			event{"output", "p", "", "ok  \tp\t0.1s\n"}, event{c.outcome, "p", "", ""}, event{"pass", "other", "", ""})
+		events = append(events, event{"output", "p", "TestA", "--- PASS: TestA (0.00s)\n", 0}, event{"pass", "p", "TestA", "", 0},
+			event{"output", "p", "", "ok  \tp\t0.1s\n", 0}, event{c.outcome, "p", "", "", 0}, event{"pass", "other", "", "", 0})
 		var in, out bytes.Buffer
 		for _, e := range events {
 			if err := json.NewEncoder(&in).Encode(e); err != nil {
