@@ -223,3 +223,11 @@ func (p *Pipeline[C]) Pop() (command C, ok bool) {
 	p.queue, p.next = p.queue[1:], max(p.next-1, 0)
 	return command, true
 }
+
+// Peek returns the command that Pop will return after as many others, or nil.
+func (p *Pipeline[C]) Peek(others int) (command C) {
+	if others < len(p.queue) {
+		return p.queue[others]
+	}
+	return command
+}

@@ -6,3 +6,6 @@ package prefetch
 //
 //go:noescape
 func load(spans []span)
+
+// loadNear is like load for one range, but loads it into the first level of the cache.
+func loadNear(from, bytes uintptr)

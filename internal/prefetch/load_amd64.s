@@ -24,3 +24,17 @@ nextLine:
 
 done:
 	RET
+
+// func loadNear(from, bytes uintptr)
+TEXT ·loadNear(SB), NOSPLIT, $0-16
+	MOVQ from+0(FP), AX
+	MOVQ bytes+8(FP), CX
+	ADDQ AX, CX   // the end
+	ANDQ $-64, AX
+
+nextLine:
+	PREFETCHT0 (AX)
+	ADDQ       $64, AX
+	CMPQ       AX, CX
+	JCS        nextLine
+	RET

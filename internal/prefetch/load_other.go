@@ -3,3 +3,5 @@
 package prefetch
 
 func load([]span) {}
+
+func loadNear(_, _ uintptr) {}

@@ -3,7 +3,7 @@
 // With thousands of groups, one goroutine runs the event loops of many members in rotation. By the time it returns to a
 // member, that member's data has left the cache, and following some twenty pointers would stall on each. So every
 // member keeps a list of its data's addresses. The goroutine prefetches the next member's list while it processes the
-// current member.
+// current member. A pipeline has the same problem with its thousands of commands in flight.
 //
 // Prefetching is only a hint, so an incomplete or outdated list costs nothing but time. The package does nothing on
 // processors other than amd64.
@@ -54,6 +54,20 @@ func Value[T any](p *T) {
 	if p != nil {
 		var spans [1]span
 		load(spans[:fill(spans[:], uintptr(unsafe.Pointer(p)), unsafe.Sizeof(*p))])
+	}
+}
+
+// Near is like [Value] for a small value that a loop needs a few iterations later.
+func Near[T any](p *T) {
+	if p != nil {
+		loadNear(uintptr(unsafe.Pointer(p)), unsafe.Sizeof(*p))
+	}
+}
+
+// NearBytes is like [Near] for the first few cache lines of a buffer, including its spare capacity.
+func NearBytes(b []byte) {
+	if cap(b) > 0 {
+		loadNear(uintptr(unsafe.Pointer(unsafe.SliceData(b))), min(uintptr(cap(b)), sliceBytes))
 	}
 }
 

@@ -68,5 +68,9 @@ func TestAnyAddressCanBeLoaded(t *testing.T) {
 		l.Load()
 		Value(&l)
 		Value[List](nil)
+		Near(&l)
+		Near[List](nil)
+		NearBytes(nil)
+		NearBytes(make([]byte, 0, 1))
 	}))
 }

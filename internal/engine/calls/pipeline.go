@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/callerr"
@@ -12,6 +11,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -34,6 +34,9 @@ type pipelineWork struct {
 	// isRecovering is true while the goroutine of [Session.recover] runs. retried is the command that it retries, or nil.
 	isRecovering bool
 	retried      *submitted
+	// header belongs to the attempt that is being proposed or retried. A retry begins only after all other attempts have ended.
+	header message.Session
+	spares spares
 
 	// watched is the channel of the oldest command's context, and unwatch ends that watch. Both may be nil.
 	watched <-chan struct{}
@@ -57,34 +60,30 @@ type submitted struct {
 	// isShared is set if anything but the pipeline and one attempt may refer to the command, so that it can't be reused.
 	isShared bool
 
-	// header belongs to the latest attempt. So do result and err.
-	header message.Session
+	// waiter serves each attempt that is not retried alone.
+	waiter Waiter
+	// result and err belong to the latest attempt.
 	result Result
 	err    error
 }
 
 // Submit implements node.Session.Submit. The caller passes any error from validating the options.
 func (s *Session) Submit(ctx context.Context, cmd []byte, done Callback, o CommandOptions, invalid error) {
-	c := spareCommands.Get().(*submitted)
-	c.session, c.ctx, c.command, c.options, c.invalid, c.done = s, ctx, append(c.command, cmd...), o, invalid, done
-	s.submit(c)
-}
-
-// spareCommands has commands that are zero, except for the capacity of their buffers.
-var spareCommands = sync.Pool{New: func() any { return new(submitted) }}
-
-// recycle lets a later Submit reuse a command whose callback has returned, if its only attempt has succeeded.
-func (c *submitted) recycle() {
-	if c.isShared || c.Cause != nil || cap(c.command) > core.MaxCopiedBytes {
-		return
+	var c *submitted
+	if len(cmd) > core.MaxCopiedBytes {
+		c = &submitted{command: bytes.Clone(cmd)} // without the lock, which the applier needs
+		s.mu.Lock()
+	} else {
+		s.mu.Lock()
+		c = s.spares.take()
+		c.command = append(c.command, cmd...)
 	}
-	*c = submitted{command: c.command[:0]}
-	spareCommands.Put(c)
+	c.session, c.ctx, c.options, c.invalid, c.done = s, ctx, o, invalid, done
+	s.submitAndUnlock(c)
 }
 
-func (s *Session) submit(c *submitted) {
+func (s *Session) submitAndUnlock(c *submitted) {
 	ctx := c.ctx // c may be reused as soon as s.mu is released
-	s.mu.Lock()
 	if !s.pipeline.HasBegun() && !s.proposer.keys.HadPipeline() {
 		s.pipeline.Stall() // so that [Session.applyAlone] checks the members first
 	}
@@ -163,7 +162,8 @@ func (s *Session) applyInOrder(ctx context.Context, cmd []byte, o CommandOptions
 	c := &submitted{session: s, ctx: ctx, command: bytes.Clone(cmd), options: o, done: ended, isShared: true}
 	// An earlier command may have a later deadline.
 	defer context.AfterFunc(ctx, func() { s.giveUp(c) })()
-	s.submit(c)
+	s.mu.Lock()
+	s.submitAndUnlock(c)
 	select {
 	case <-ended:
 	case <-ctx.Done():
@@ -233,7 +233,7 @@ func (s *Session) awaitSenderAndUnlock(ctx context.Context) {
 // prepare returns the context and the options for an attempt. It requires s.mu.
 func (s *Session) prepare(c *submitted) (context.Context, CommandOptions) {
 	o := c.options
-	c.header, o.Session = s.pipeline.Header(s.id, c), &c.header
+	s.header, o.Session = s.pipeline.Header(s.id, c), &s.header
 	return s.sendContext(c.ctx), o
 }
 
@@ -289,16 +289,20 @@ func (s *Session) advanceAndUnlock() {
 			s.mu.Lock()
 		}
 		s.isDelivering = false
+		if s.pipeline.Len() == 0 {
+			s.spares.release()
+		}
 		s.watchOldest()
 		s.notifyRoom()
 		s.unlockAndWake()
 	}()
 	for c, ok := s.pipeline.Pop(); ok; c, ok = s.pipeline.Pop() {
 		s.bytes -= int64(len(c.command))
+		prefetch.Near(s.pipeline.Peek(2))
 		s.mu.Unlock()
 		c.done.Done(s.proposer.Counted(s.answerTo(c)))
-		c.recycle()
 		s.mu.Lock()
+		s.spares.put(c)
 	}
 	returned = true
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/extension"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -26,6 +27,15 @@ func decodeSession(c *message.Session, e *raft.Entry, likely raft.SessionID) (kn
 		return refused(raft.NotAppended, "%w", err), nil
 	}
 	return nil, fmt.Errorf("apply: entry %d: %w", e.Index, err)
+}
+
+// prefetchSession loads the header and the command of an entry that is applied soon after the first one. That data has mostly left
+// the processor's cache by the time that the entry is committed.
+func prefetchSession(entries []raft.Entry) {
+	const ahead = 4
+	if len(entries) > ahead && entries[ahead].Kind == raft.EntrySession {
+		prefetch.NearBytes(entries[ahead].Data)
+	}
 }
 
 // applySession applies one entry that begins a client session, ends it, or carries one of its commands. It returns

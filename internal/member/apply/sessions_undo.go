@@ -37,10 +37,13 @@ func (t *sessions) begin() {
 
 // record must be called before a session is changed, moved or removed. e is nil for a session that is being added.
 func (t *sessions) record(s *session, e *list.Element) {
-	u := &t.undo
-	if !u.recording {
-		return
+	if t.undo.recording {
+		t.recordMove(s, e)
 	}
+}
+
+func (t *sessions) recordMove(s *session, e *list.Element) {
+	u := &t.undo
 	if n := len(u.moves); n > 0 && u.moves[n-1].session == s {
 		return // undoing that move undoes this one too
 	}
