@@ -66,16 +66,12 @@ func (s *jraft) flood(bytes int, rate float64, d time.Duration) control.Flooded 
 		Busy: after.Busy - before.Busy, Failed: after.Failed - before.Failed}
 }
 
-// alone runs a single client for d. It retries a command that is refused with raft.ErrBusy, as real clients do.
+// alone runs a single client for d.
 func (s *jraft) alone(bytes int, d time.Duration) (all []control.Single, err error) {
 	command := make([]byte, bytes)
 	for begin := time.Now(); time.Since(begin) < d; {
 		one := control.Single{At: time.Since(begin)}
-		_, err := s.node.Apply(context.Background(), command)
-		for ; errors.Is(err, raft.ErrBusy); _, err = s.node.Apply(context.Background(), command) {
-			<-time.After(pause)
-		}
-		if err != nil {
+		if err := s.apply(command); err != nil {
 			return nil, err
 		}
 		one.Took = time.Since(begin) - one.At

@@ -90,9 +90,15 @@ func voters(peers []control.Peer) (all []raft.Peer) {
 func (s *jraft) leads() bool   { return s.node.Status().Role == node.Leader }
 func (s *jraft) syncs() uint64 { return s.node.Metrics().Sync.Count * syncsPerWrite(s.bolt) }
 
+// apply retries a command that is refused with raft.ErrBusy, as real clients do. Large commands meet that error when the
+// leader's disk falls behind those of the followers.
 func (s *jraft) apply(cmd []byte) error {
-	_, err := s.node.Apply(context.Background(), cmd)
-	return err
+	for {
+		if _, err := s.node.Apply(context.Background(), cmd); !errors.Is(err, raft.ErrBusy) {
+			return err
+		}
+		<-time.After(pause)
+	}
 }
 
 func (s *jraft) read() error {
