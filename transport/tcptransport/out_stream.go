@@ -6,7 +6,6 @@ import (
 	"net"
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
-	"github.com/jraft-go/jraft/internal/net/sockets"
 )
 
 func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Header) (
@@ -15,7 +14,7 @@ func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Heade
 	if err != nil {
 		return nil, mesh.Greeting{}, err
 	}
-	s, tryWrite := &outStream{dialed: d}, sockets.NonBlockingWriter(d.socket)
+	s, tryWrite := &outStream{dialed: d}, nonBlockingWriter(d.socket)
 	if tryWrite == nil && d.spool == nil {
 		// The connection is not known to be a socket, so each part of a record might take a system call.
 		d.spool = &spool{Conn: d.socket}

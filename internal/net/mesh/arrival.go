@@ -5,8 +5,6 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
-
-	"github.com/jraft-go/jraft/internal/net/sockets"
 )
 
 const (
@@ -19,7 +17,6 @@ const (
 // Counting returns the connection that a carrier must use in place of one that it has dialed. Dial does not wrap the
 // connection itself, because an application's gRPC credentials may rely on its type.
 func (r Route) Counting(conn net.Conn) net.Conn {
-	conn = sockets.Raw(conn)
 	if r.received == nil {
 		return conn
 	}

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/jraft-go/jraft/internal/net/sockets"
 )
 
 // These constants limit incoming connections. A connection is called unproven until a member has authenticated over
@@ -128,7 +126,7 @@ func (l boundedListener) Accept() (net.Conn, error) {
 // add wraps and registers a new incoming connection. If there are now too many, it also returns a connection for the
 // caller to close, which may be the new one.
 func (t *connTable) add(raw net.Conn) (c, victim *Conn) {
-	c = &Conn{Conn: sockets.Raw(raw), remote: distinctAddr(raw.RemoteAddr()), table: t}
+	c = &Conn{Conn: raw, remote: distinctAddr(raw.RemoteAddr()), table: t}
 	c.writeTimer = time.AfterFunc(time.Hour, func() { _ = raw.Close() })
 	c.writeTimer.Stop()
 	c.maxPending.Store(unprovenBytes)

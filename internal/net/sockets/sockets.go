@@ -1,5 +1,4 @@
-// Package sockets opens the TCP ports of the transports and of package service. It also has the system calls with which
-// the transports read and write their sockets.
+// Package sockets opens the TCP ports of the transports and of package service.
 package sockets
 
 import "net"

@@ -1,22 +1,20 @@
 //go:build unix
 
-package sockets
+package tcptransport
 
 import (
 	"net"
 	"syscall"
 )
 
-// NonBlockingWriter returns a function that writes as many bytes as the socket accepts without blocking, and returns
+// nonBlockingWriter returns a function that writes as many bytes as the socket accepts without blocking, and returns
 // their number. The function ignores errors, which the next ordinary write reports.
 //
-// It returns nil unless conn is a *net.TCPConn, a *net.UnixConn, or the result of [Raw] for one of them. Testing for a
-// SyscallConn method would also match wrappers that embed a socket, and would bypass their Write method.
-func NonBlockingWriter(conn net.Conn) func([]byte) int {
+// It returns nil unless conn is a *net.TCPConn or a *net.UnixConn. Testing for a SyscallConn method would also match
+// wrappers that embed a socket, and would bypass their Write method.
+func nonBlockingWriter(conn net.Conn) func([]byte) int {
 	var raw syscall.RawConn
 	switch c := conn.(type) {
-	case interface{ tryWrite([]byte) int }:
-		return c.tryWrite
 	case *net.TCPConn:
 		raw, _ = c.SyscallConn()
 	case *net.UnixConn:
