@@ -28,6 +28,20 @@ func (s *stream) growBuffer(n int) {
 	s.buf = append(s.blocks[offset:offset], s.buf...)
 }
 
+// growBufferFor makes room for the entries of a large write at once, so that the buffer is not copied each time that it grows.
+func (s *stream) growBufferFor(writes []Write) {
+	var bytes int64
+	for i := range writes {
+		entries := writes[i].Entries
+		for j := range entries {
+			bytes += int64(entries[j].FrameBytes())
+		}
+	}
+	if bytes > batchBytes {
+		s.growBuffer(int(min(bytes, s.last().size))) // the end of a segment empties the buffer
+	}
+}
+
 // wholeBlocks returns size bytes: the beginning of the file's last block, then s.buf, and then zeros up to the end of a block.
 func (s *stream) wholeBlocks(beginning []byte, size int) []byte {
 	s.growBuffer(0)

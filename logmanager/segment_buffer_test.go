@@ -2,6 +2,7 @@ package logmanager_test
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -59,5 +60,23 @@ func TestLargeAppendsAreDirectAndGetNoZeros(t *testing.T) {
 		require.InDelta(t, written, files.reached, 2*4096, "after %d bytes", size)
 	}
 
+	require.NoError(t, s.Close())
+}
+
+func TestLargeWriteAllocatesItsBufferOnce(t *testing.T) {
+	s, err := logmanager.OpenSegments(vfs.OS(), t.TempDir(), segmentsOf(32<<20))
+	require.NoError(t, err)
+	const bytes, entries = 6 << 20, 1500
+	w, data := logmanager.Write{Group: "g"}, strings.Repeat("x", bytes/entries)
+	for i := range entries {
+		w.Entries = append(w.Entries, entry(0, raft.Index(i+1), data))
+	}
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	require.NoError(t, s.Write([]logmanager.Write{w}))
+	runtime.ReadMemStats(&after)
+
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(3*bytes))
 	require.NoError(t, s.Close())
 }

@@ -19,6 +19,7 @@ func (s *stream) write(batch []Write) error {
 	}
 	// Mark the store as failed until the write completes, so that it stays failed if the write panics.
 	s.failed = errUnfinished
+	s.growBufferFor(batch[s.done.writes:])
 	for s.done.writes < len(batch) {
 		err := s.content.add(&batch[s.done.writes])
 		if err != nil {
