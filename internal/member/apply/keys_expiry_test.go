@@ -56,7 +56,7 @@ func TestExpiryChangesNoDecision(t *testing.T) {
 			}
 			l.applyTimed(timedEntry{c, second})
 			if earlier.takeAt(&c, l.last, l.a.Time()) == nil {
-				earlier.applied(&c, raft.LogID{Term: 1, Index: l.last}, result{encoded: []byte{resultNil}})
+				earlier.applied(&c, raft.LogID{Term: 1, Index: l.last}, encodedResult([]byte{resultNil}))
 				want = append(want, string(c.Command))
 			}
 			if chance.IntN(15) == 0 {

@@ -13,14 +13,35 @@ import (
 // A value that can't be encoded losslessly is cached as it is. It is lost if it is modified or the member restarts. An
 // error is cached in both forms, so that a prompt retry gets the very same error.
 type result struct {
-	// encoded is nil if the value has no encoding, or if short has it. See [result.encoding].
-	encoded []byte
 	// short has an encoding of shortBytes bytes. So a number or a flag needs no allocation.
 	short      [15]byte
 	shortBytes uint8
-	// live holds the command's result as a Go value, if it is an error or can't be encoded losslessly. If this field
-	// and the encoding are both nil, the result is no longer available.
+	// long has any other result, and never changes. If it is nil and shortBytes is 0, the result is no longer available.
+	long *longResult
+}
+
+type longResult struct {
+	// encoded is nil if the value has no encoding.
+	encoded []byte
+	// live holds the command's result as a Go value, if it is an error or can't be encoded losslessly.
 	live *live
+}
+
+// encodedResult returns a result without a Go value. It may retain encoded.
+func encodedResult(encoded []byte) (r result) {
+	if len(encoded) > len(r.short) {
+		return result{long: &longResult{encoded: encoded}}
+	}
+	r.shortBytes = uint8(copy(r.short[:], encoded))
+	return r
+}
+
+// live returns the result as a Go value, or nil.
+func (r *result) live() *live {
+	if r.long == nil {
+		return nil
+	}
+	return r.long.live
 }
 
 // live is a command's result that is kept as a Go value. The state machine or the command's caller may still modify the
@@ -63,22 +84,24 @@ func resultOf(value any) (result, Loss) {
 	if was.huge {
 		return result{}, lossOfValue(t, was)
 	}
-	r.encoded = t.encode(value, was)
+	l := &longResult{encoded: t.encode(value, was)}
+	r.long = l
 	refusal, isError := value.(error)
-	if isError || r.encoded == nil {
-		r.live = &live{value, was}
+	if isError || l.encoded == nil {
+		l.live = &live{value, was}
 	}
 	// An error of an unregistered type must stay a refusal in a process that does not know the type.
-	if isError && !was.cyclic && (r.encoded == nil || r.encoded[0] != resultGob) {
-		switch e := encodeError(refusal, r.encoded); {
+	if isError && !was.cyclic && (l.encoded == nil || l.encoded[0] != resultGob) {
+		switch e := encodeError(refusal, l.encoded); {
 		case e.isTooLarge():
-			return result{live: r.live}, lossOfTree(refusal)
+			l.encoded = nil
+			return r, lossOfTree(refusal)
 		case e.encoded != nil:
-			r.encoded = e.encoded
+			l.encoded = e.encoded
 			return r, e.loss
 		}
 	}
-	if r.encoded == nil {
+	if l.encoded == nil {
 		return r, lossOfValue(t, was)
 	}
 	return r, Loss{}
@@ -122,7 +145,7 @@ func (r *result) setNumber(kind byte, n uint64) {
 
 func setEncoding[T string | []byte](r *result, kind byte, data T) {
 	if len(data) >= len(r.short) {
-		r.encoded = append([]byte{kind}, data...)
+		r.long = &longResult{encoded: append([]byte{kind}, data...)}
 		return
 	}
 	r.short[0], r.shortBytes = kind, uint8(1+len(data))
@@ -131,24 +154,24 @@ func setEncoding[T string | []byte](r *result, kind byte, data T) {
 
 // encoding returns the stored form of the result, which is empty if there is none. It may share r's memory.
 func (r *result) encoding() []byte {
-	if r.shortBytes > 0 {
-		return r.short[:r.shortBytes]
+	if r.long != nil {
+		return r.long.encoded
 	}
-	return r.encoded
+	return r.short[:r.shortBytes]
 }
 
 // bytes estimates the result's memory use, which counts towards the limit maxResultBytes.
 func (r *result) bytes() int {
-	if r.live != nil {
-		return max(liveBytes, r.live.was.bytes+len(r.encoded))
+	if l := r.live(); l != nil {
+		return max(liveBytes, l.was.bytes+len(r.long.encoded))
 	}
 	return len(r.encoding())
 }
 
 // value returns the result, or an error that wraps [ErrNoResult].
 func (r *result) value() (any, error) {
-	if r.live != nil && fingerprintOf(r.live.value) == r.live.was {
-		return r.live.value, nil
+	if l := r.live(); l != nil && fingerprintOf(l.value) == l.was {
+		return l.value, nil
 	}
 	encoding := r.encoding()
 	if len(encoding) == 0 {

@@ -90,7 +90,7 @@ func TestErrorsOfAnUnknownTypeAreToldApartByTheirFields(t *testing.T) {
 		first, other := pair[0], pair[1]
 		stored, _ := resultOf(fmt.Errorf("no: %w", first))
 		forgetType(first)
-		later := decodeError(string(stored.encoded[1:]))
+		later := decodeError(string(stored.encoding()[1:]))
 		require.NotErrorIs(t, later, other)
 		require.ErrorIs(t, later, first)
 	}

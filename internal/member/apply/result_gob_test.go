@@ -76,12 +76,12 @@ func valueOfNewType(field any) any {
 func TestLateRegistrationTakesEffect(t *testing.T) {
 	value := valueOfNewType(1)
 	r, _ := resultOf(value)
-	require.EqualValues(t, resultOfType, r.encoded[0])
+	require.EqualValues(t, resultOfType, r.encoding()[0])
 	gob.Register(value)
 	for range registrationInterval {
 		r, _ = resultOf(value)
 	}
-	require.EqualValues(t, resultGob, r.encoded[0])
+	require.EqualValues(t, resultGob, r.encoding()[0])
 }
 
 func TestLossIsReportedOnceForEachType(t *testing.T) {

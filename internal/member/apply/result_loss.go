@@ -53,7 +53,7 @@ func (l Loss) String() string { return fmt.Sprintf("the %v %s", l.Type, l.Reason
 // Stored returns what a retry gets for a command's result once the member has only the stored form, and what that lacks.
 func Stored(value any) (again any, loss Loss) {
 	r, loss := resultOf(value)
-	r.live = nil
+	r = encodedResult(r.encoding())
 	again, _ = r.value() // the loss says why there is no value
 	return again, loss
 }

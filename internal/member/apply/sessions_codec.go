@@ -125,11 +125,11 @@ func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 				a.sum = binary.LittleEndian.Uint32(sum)
 			}
 			a.at = raft.LogID{Index: raft.Index(d.number()), Term: raft.Term(d.number())}
-			a.result.encoded = bytes.Clone(d.bytes(d.number()))
+			a.result = encodedResult(bytes.Clone(d.bytes(d.number())))
 			d.bad = d.bad || a.number <= last || a.number-s.answered > windowOf(t.hadPipeline) || a.at.Index == 0
 			last = a.number
 			s.answers = append(s.answers, a)
-			t.bytes += len(a.result.encoded)
+			t.bytes += a.result.bytes()
 		}
 		t.count(s, +1)
 		d.bad = d.bad || t.byID[s.id] != nil || len(t.byID) == limits.Sessions

@@ -49,9 +49,9 @@ func (t *sessions) forgetResults() {
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		answers := e.Value.(*session).answers
 		for i := range answers {
-			if r := &answers[i].result; r.live != nil && r.encoded != nil {
-				t.bytes -= r.bytes() - len(r.encoded)
-				r.live = nil
+			if r := &answers[i].result; r.live() != nil && len(r.encoding()) > 0 {
+				t.bytes -= r.bytes() - len(r.encoding())
+				*r = encodedResult(r.encoding())
 			}
 		}
 	}

@@ -133,7 +133,7 @@ func TestUndoKeepsTheAnswersOfASlidingWindow(t *testing.T) {
 			tried.commit()
 			takeAll(untouched)
 			for _, c := range batch {
-				at, result := raft.LogID{Term: 1, Index: raft.Index(c.Number)}, result{encoded: []byte{resultTrue}}
+				at, result := raft.LogID{Term: 1, Index: raft.Index(c.Number)}, encodedResult([]byte{resultTrue})
 				tried.applied(&c, at, result)
 				untouched.applied(&c, at, result)
 			}
