@@ -268,7 +268,7 @@ func TestWidePipelineGetsEachResultAfterAFault(t *testing.T) {
 		c.net.SetLink(string(leader)+":1", string(n.Status().ID)+":1", transport.Link{Drop: 1})
 		began := time.Now()
 
-		p.submit(ctx, 8192)
+		p.submit(ctx, 16_384)
 		require.Equal(t, began, time.Now(), "no command has waited for room")
 		time.Sleep(3 * electionTimeout)
 		c.net.Partition([]string{string(leader) + ":1"})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/callerr"
@@ -76,10 +77,21 @@ func (s *Session) Submit(ctx context.Context, cmd []byte, done Callback, o Comma
 	} else {
 		s.mu.Lock()
 		c = s.spares.take()
-		c.command = append(c.command, cmd...)
+		c.copyCommand(cmd, s.proposer.opts.Typed == nil)
 	}
 	c.session, c.ctx, c.options, c.invalid, c.done = s, ctx, o, invalid, done
 	s.submitAndUnlock(c)
+}
+
+// copyCommand sets c.command. If the attempts propose it unchanged, it goes where they need it: into the waiter, behind their header.
+func (c *submitted) copyCommand(cmd []byte, isUnchanged bool) {
+	if !isUnchanged {
+		c.command = bytes.Clone(cmd)
+		return
+	}
+	const head = message.SessionHead
+	c.waiter.command = append(slices.Grow(c.waiter.command[:0], head+len(cmd))[:head], cmd...)
+	c.command = c.waiter.command[head:]
 }
 
 func (s *Session) submitAndUnlock(c *submitted) {

@@ -17,7 +17,7 @@ type spares struct {
 
 var spareStacks = sync.Pool{New: func() any { return new([]*submitted) }}
 
-// take returns a command that has only the capacity of its buffers.
+// take returns a command that has only the capacity of its waiter's buffer.
 func (s *spares) take() *submitted {
 	if s.stack == nil {
 		s.stack = spareStacks.Get().(*[]*submitted)
@@ -29,7 +29,6 @@ func (s *spares) take() *submitted {
 	}
 	if last >= 2 {
 		prefetch.Near(stack[last-2])
-		prefetch.NearBytes(stack[last-1].command)
 		prefetch.NearBytes(stack[last-1].waiter.command)
 	}
 	c := stack[last]
@@ -39,10 +38,10 @@ func (s *spares) take() *submitted {
 
 // put keeps a command whose callback has returned, if its only attempt has succeeded.
 func (s *spares) put(c *submitted) {
-	if s.stack == nil || c.isShared || c.Cause != nil || cap(c.command) > core.MaxCopiedBytes {
+	if s.stack == nil || c.isShared || c.Cause != nil || len(c.command) > core.MaxCopiedBytes {
 		return
 	}
-	c.Piped, c.session, c.ctx, c.command, c.done, c.result = member.Piped{}, nil, nil, c.command[:0], nil, Result{}
+	c.Piped, c.session, c.ctx, c.command, c.done, c.result = member.Piped{}, nil, nil, nil, nil, Result{}
 	*s.stack = append(*s.stack, c)
 }
 

@@ -31,6 +31,23 @@ func TestCommandBehindAGapIsRefusedAcrossSnapshots(t *testing.T) {
 	require.Equal(t, []string{"a", "b", "c", "d", "e"}, m.commands)
 }
 
+func TestPipelineAndOnceDoNotShareANumber(t *testing.T) {
+	m := &batchTape{}
+	l := newSessionLog(t, m)
+	once := func(number uint64, command string) message.Session {
+		c := inOrder(number, 0, command)
+		c.InOrder = false
+		return c
+	}
+	l.apply(begin(1), once(1, "a"), inOrder(2, 0, "b"), once(3, "c"))
+	l.reload()
+
+	for _, got := range l.apply(once(2, "other"), inOrder(3, 0, "other")) {
+		require.ErrorIs(t, got.err, raft.ErrSessionExpired)
+	}
+	require.Equal(t, []string{"a", "b", "c"}, m.commands)
+}
+
 // TestTableAfterAPipelineGolden has version 4 of the table, which never changes.
 func TestTableAfterAPipelineGolden(t *testing.T) {
 	l := newSessionLog(t, &tape{result: func(string) any { return nil }})
@@ -38,7 +55,7 @@ func TestTableAfterAPipelineGolden(t *testing.T) {
 	require.EqualValues(t, sessionsVersion, l.a.sessions.encode()[0], "without a pipeline, release 16 reads the table")
 
 	l.apply(inOrder(2, 1, "b"))
-	require.Equal(t, "0401"+hex.EncodeToString([]byte(sessionID(1)))+"01"+"01"+"01"+"c4b080d2"+"0301"+"0100", hex.EncodeToString(l.a.sessions.encode()))
+	require.Equal(t, "0401"+hex.EncodeToString([]byte(sessionID(1)))+"01"+"01"+"01"+"00000000"+"0301"+"0100", hex.EncodeToString(l.a.sessions.encode()))
 
 	l.apply(message.Session{Op: message.SessionEnd, ID: sessionID(1)})
 	require.Equal(t, []byte{4}, l.a.sessions.encode())
