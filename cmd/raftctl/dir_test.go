@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
@@ -153,7 +155,11 @@ func TestIncompleteLastWrite(t *testing.T) {
 	g := newGroup(t, "n1")
 	g.apply("n1", "first", "second")
 	dir := filepath.Join(t.TempDir(), "n1")
-	require.NoError(t, os.CopyFS(dir, os.DirFS(g.dir("n1"))))
+	// The running member may rename a file while its directory is copied.
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		require.NoError(t, os.RemoveAll(dir))
+		require.NoError(t, os.CopyFS(dir, os.DirFS(g.dir("n1"))))
+	}, time.Minute, time.Millisecond)
 	flip(t, filepath.Join(dir, "log", "*.seg"), "second")
 	out := ctl(t, 0, "dir", "verify", dir)
 	require.Contains(t, out, "normal after a power loss")
