@@ -282,6 +282,49 @@ func TestWidePipelineGetsEachResultAfterAFault(t *testing.T) {
 	})
 }
 
+// A small command shares a buffer with its attempts, and a large one becomes an entry. The sizes cross the limit between the two.
+func TestPipelineResendsCommandsOfEachSizeUnchanged(t *testing.T) {
+	t.Parallel()
+	for _, onLeader := range []bool{false, true} {
+		bubble.Run(t, fmt.Sprint("on the leader=", onLeader), func(t *testing.T) {
+			c := newMemoryCluster(t, 3, nil)
+			c.setLinks(lan)
+			leader, n := c.leader().Status().ID, c.follower()
+			if onLeader {
+				n = c.nodes[leader]
+			}
+			ctx := within(t, time.Hour)
+			session, err := n.NewSession(ctx)
+			require.NoError(t, err)
+			var want []string
+			submitEachSize := func() {
+				for size := 850; size < 1100; size++ {
+					command := fmt.Appendf(nil, "%-*d", size, len(want))
+					want = append(want, string(command))
+					session.Submit(ctx, command, func(_ node.Result, err error) {
+						if err != nil {
+							t.Error(err)
+						}
+					})
+					clear(command)
+				}
+			}
+
+			submitEachSize()
+			_, err = session.Apply(ctx, []byte("ready")) // so that the next commands don't wait behind the pipeline's first
+			require.NoError(t, err)
+			want = append(want, "ready")
+			c.net.Partition([]string{string(leader) + ":1"})
+			time.AfterFunc(10*electionTimeout, c.net.Heal)
+			submitEachSize()
+			submitEachSize()
+			require.NoError(t, session.Close(ctx))
+
+			require.Equal(t, want, c.converge())
+		})
+	}
+}
+
 func TestCloseEndsTheSessionAfterItsContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
