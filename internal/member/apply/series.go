@@ -29,13 +29,12 @@ func decodeSession(c *message.Session, e *raft.Entry, likely raft.SessionID) (kn
 	return nil, fmt.Errorf("apply: entry %d: %w", e.Index, err)
 }
 
-// prefetchSession loads the header of an entry that is applied soon after the first one. The data of an entry has mostly left the
-// processor's cache by the time that the entry is committed.
+// prefetchSession loads the data of a session's entry a few places after entries[0]. The session table reads that data, which has
+// mostly left the processor's cache by the time that the entry is committed.
 func prefetchSession(entries []raft.Entry) {
 	const ahead = 4
 	if len(entries) > ahead && entries[ahead].Kind == raft.EntrySession {
-		data := entries[ahead].Data
-		prefetch.NearBytes(data[:0:min(len(data), message.SessionHead)])
+		prefetch.NearBytes(entries[ahead].Data)
 	}
 }
 

@@ -88,7 +88,7 @@ type session struct {
 // answer is the session table's record of one applied command.
 type answer struct {
 	number uint64
-	// sum is the result of [sumOf]. It detects a retry that has the same sequence number but different data.
+	// sum is the command's checksum. It detects a retry that has the same sequence number but different data.
 	sum uint32
 	// at is the command's log entry. It is zero until the command has been applied.
 	at     raft.LogID
@@ -185,7 +185,7 @@ func (t *sessions) take(c *message.Session) *settled {
 	}
 	t.settle(s, c.Answered)
 	i, found := s.find(c.Number)
-	sum := sumOf(c)
+	sum := raft.Checksum(c.Command)
 	switch {
 	case found && s.answers[i].sum != sum && c.IsKey():
 		return refused(raft.NotAppended, "%w", errOtherBytes)
@@ -206,14 +206,6 @@ func (t *sessions) take(c *message.Session) *settled {
 		t.remove(t.order.Front())
 	}
 	return nil
-}
-
-// sumOf returns the checksum with which a retry is compared. A pipeline needs none, because it retries its own copy of a command.
-func sumOf(c *message.Session) uint32 {
-	if c.InOrder {
-		return 0
-	}
-	return raft.Checksum(c.Command)
 }
 
 // checkOrder refuses a new command of a pipeline whose predecessor was not applied. See docs/internals/decisions/0041-pipelines.md.

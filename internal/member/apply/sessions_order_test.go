@@ -55,7 +55,7 @@ func TestTableAfterAPipelineGolden(t *testing.T) {
 	require.EqualValues(t, sessionsVersion, l.a.sessions.encode()[0], "without a pipeline, release 16 reads the table")
 
 	l.apply(inOrder(2, 1, "b"))
-	require.Equal(t, "0401"+hex.EncodeToString([]byte(sessionID(1)))+"01"+"01"+"01"+"00000000"+"0301"+"0100", hex.EncodeToString(l.a.sessions.encode()))
+	require.Equal(t, "0401"+hex.EncodeToString([]byte(sessionID(1)))+"01"+"01"+"01"+"c4b080d2"+"0301"+"0100", hex.EncodeToString(l.a.sessions.encode()))
 
 	l.apply(message.Session{Op: message.SessionEnd, ID: sessionID(1)})
 	require.Equal(t, []byte{4}, l.a.sessions.encode())
