@@ -38,7 +38,8 @@ func (s *stream) growBufferFor(writes []Write) {
 		}
 	}
 	if bytes > batchBytes {
-		s.growBuffer(int(min(bytes, s.last().size))) // the end of a segment empties the buffer
+		// The buffer is flushed at the end of each segment, so it needs no more room than a segment has.
+		s.growBuffer(int(min(bytes, s.last().size)))
 	}
 }
 

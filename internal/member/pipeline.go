@@ -224,10 +224,10 @@ func (p *Pipeline[C]) Pop() (command C, ok bool) {
 	return command, true
 }
 
-// Peek returns the command that Pop will return after as many others, or nil.
-func (p *Pipeline[C]) Peek(others int) (command C) {
-	if others < len(p.queue) {
-		return p.queue[others]
+// Peek returns the command at position i of the queue, where 0 is the oldest. It returns nil if the queue is shorter.
+func (p *Pipeline[C]) Peek(i int) (command C) {
+	if i < len(p.queue) {
+		return p.queue[i]
 	}
 	return command
 }

@@ -61,7 +61,7 @@ type submitted struct {
 	// isShared is set if anything but the pipeline and one attempt may refer to the command, so that it can't be reused.
 	isShared bool
 
-	// waiter serves each attempt that is not retried alone.
+	// waiter is reused for each attempt through [Proposer.SubmitWait]. A retry through [Proposer.Apply] has its own.
 	waiter Waiter
 	// result and err belong to the latest attempt.
 	result Result
@@ -72,20 +72,22 @@ type submitted struct {
 func (s *Session) Submit(ctx context.Context, cmd []byte, done Callback, o CommandOptions, invalid error) {
 	var c *submitted
 	if len(cmd) > core.MaxCopiedBytes {
-		c = &submitted{command: bytes.Clone(cmd)} // without the lock, which the applier needs
+		// Copy a large command before locking, so that the applier does not wait for the copy.
+		c = &submitted{command: bytes.Clone(cmd)}
 		s.mu.Lock()
 	} else {
 		s.mu.Lock()
 		c = s.spares.take()
-		c.copyCommand(cmd, s.proposer.opts.Typed == nil)
+		c.copyCommand(cmd, s.proposer.opts.Typed != nil)
 	}
 	c.session, c.ctx, c.options, c.invalid, c.done = s, ctx, o, invalid, done
 	s.submitAndUnlock(c)
 }
 
-// copyCommand sets c.command. If the attempts propose it unchanged, it goes where they need it: into the waiter, behind their header.
-func (c *submitted) copyCommand(cmd []byte, isUnchanged bool) {
-	if !isUnchanged {
+// copyCommand sets c.command to a copy of cmd. The copy is in the waiter's buffer, behind room for the session's header, so each attempt
+// rewrites the same bytes in place. A typed command gets its own memory, because [Proposer.prepared] may propose other bytes.
+func (c *submitted) copyCommand(cmd []byte, isTyped bool) {
+	if isTyped {
 		c.command = bytes.Clone(cmd)
 		return
 	}

@@ -16,10 +16,12 @@ type result struct {
 	// short has an encoding of shortBytes bytes. So a number or a flag needs no allocation.
 	short      [15]byte
 	shortBytes uint8
-	// long has any other result, and never changes. If it is nil and shortBytes is 0, the result is no longer available.
+	// long holds a result that does not fit into short. Copies of a result share the longResult, so it must not be modified.
+	// If long is nil and shortBytes is 0, the result is no longer available.
 	long *longResult
 }
 
+// longResult is separate from [result], so that the answers of a pipeline stay small.
 type longResult struct {
 	// encoded is nil if the value has no encoding.
 	encoded []byte

@@ -42,6 +42,7 @@ func (t *sessions) record(s *session, e *list.Element) {
 	}
 }
 
+// recordMove is separate, so that the compiler inlines [sessions.record].
 func (t *sessions) recordMove(s *session, e *list.Element) {
 	u := &t.undo
 	if n := len(u.moves); n > 0 && u.moves[n-1].session == s {
