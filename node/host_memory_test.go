@@ -85,11 +85,14 @@ func TestHostThatCatchesUpKeepsToItsBudget(t *testing.T) {
 			s.use(firstOfEach(members), 40, stuckCommand)
 			s.network.Heal()
 		}
-		// A log keeps its write buffer unless that is above 4 MiB. Its size depends on timing, so a large command frees it.
+		// The size of a log's write buffer depends on timing. The log frees a buffer above 4 MiB once its usual write is small.
 		healthy := firstOfEach(s.start(1, nil))
 		weigh := func() int {
 			<-time.After(10 * time.Second)
 			s.use(healthy, 1, 4<<20)
+			for range 64 {
+				s.use(healthy, 1, 1)
+			}
 			return idleCost().heap
 		}
 		members := s.start(stuckGroups, gate)
