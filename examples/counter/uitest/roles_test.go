@@ -81,6 +81,19 @@ func TestDemotionOfAWitnessIsRefused(t *testing.T) {
 	inspect(t, ctx, "refused")
 }
 
+func TestFollowerDemotesADeadVoter(t *testing.T) {
+	all := startHello(t, launch.Build(t, aGroup.dir), 3)
+	post(t, all[0].page()+"transfer?to=n1")
+	ctx := visit(t, all[1].page())
+	await(t, ctx, "the follower's page", summary("n1 leads."))
+	all[2].Kill()
+	await(t, ctx, "the dead voter", summary("n3 is down"))
+
+	confirm(t, ctx, "Demote n3")
+
+	await(t, ctx, "a learner", says("#events", "n3 (learner)"))
+}
+
 // TestPageOfAMemberThatRestarts uses a fixed status, because a real member may start between two requests of the page.
 func TestPageOfAMemberThatRestarts(t *testing.T) {
 	var status atomic.Value
