@@ -3,18 +3,18 @@
 import { get, program, search } from "./api.js";
 import { countVoters, understand } from "./group.js";
 import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
-import { directPage, directPageOfProcess, followLinks, otherProcesses, pageOfCluster, serverIsDown } from "./links.js";
+import { directPage, directPageOfProcess, followLinks, noteSilent, otherProcesses, pageOfCluster, substitute } from "./links.js";
 import { $, count, fill, finding, join, link, make, number, say, sayDown, show, showLink, size } from "./parts.js";
 import { markListed, paleIfWorse, problemsOf, showRows, showTable } from "./table.js";
 import { showUsage } from "./usage.js";
 
 /**
- * address returns the URL of a group's page. While the page's server is down, that is the page of another voter.
+ * address returns the URL of a group's page. While the page's server is down, that is on another process, if possible on a voter.
  * @param {string} group
  * @param {string[]} voters
  */
 function address(group, voters = []) {
-  const other = serverIsDown() && voters.find(directPage);
+  const other = substitute(voters);
   return (other ? directPageOfProcess(other) : "") + search({ group });
 }
 
@@ -179,11 +179,13 @@ function showWaysOut() {
 
 whenOld(() => {
   showWaysOut();
+  if (host) showFindings(host.health);
   showRows();
 });
 
 await keepAsking(async () => {
   host = await get("status");
+  noteSilent((host.health.problems ?? []).filter(f => f.kind === "silent" || f.kind === "unreachable").map(f => f.member));
   introduce({ title: `Raft groups of ${host.id}${host.cluster ? `, cluster ${host.cluster}` : ""}`, source: host.id });
   announce(judge(host.health, await countVotersOfOne(host.health)));
   $("groups").hidden = $("beside").hidden = false;

@@ -118,7 +118,12 @@ export function markOld(error) {
     if (begins) feed.wake();
   }
   showHeader();
-  redraw(outage, explain(outage).what);
+  redrawIfOld();
+}
+
+/** redrawIfOld draws the page's last data again if it is old. Current data is drawn by its next load. */
+export function redrawIfOld() {
+  if (outage) redraw(outage, explain(outage).what);
 }
 
 /**

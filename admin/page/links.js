@@ -4,7 +4,7 @@
 // a forwarded port. While that server is down, they link to the processes' own URLs. The header always lists those.
 
 import { NoAnswer, get, program } from "./api.js";
-import { hiddenPause, patience } from "./knowledge.js";
+import { hiddenPause, patience, redrawIfOld } from "./knowledge.js";
 import { $, fill, link, make } from "./parts.js";
 
 /**
@@ -12,10 +12,18 @@ import { $, fill, link, make } from "./parts.js";
  * @type {Map<string, string>}
  */
 let labels = new Map();
+/** isDown is true while the process at the page's own address does not answer. That process may relay for another. */
 let isDown = false, isFollowing = false;
+/** @type {string[]} */
+let silent = [];
 
-/** serverIsDown reports whether the process at the page's own address does not answer. It may relay for another process. */
-export const serverIsDown = () => isDown;
+/**
+ * noteSilent names the processes that did not answer according to the latest status. The way out of a page avoids them.
+ * @param {string[]} ids
+ */
+export function noteSilent(ids) {
+  silent = ids;
+}
 
 /**
  * pageAt returns the URL in a label admin-url, or "". Members choose their labels, so a label may hold anything, such
@@ -53,8 +61,18 @@ export const directPageOfProcess = id => directPage(id) + (program.clusterPage ?
  */
 export const pageOfProcess = id => ((isDown && directPage(id)) || program.clusterPage) + pathInCluster(id);
 
+/**
+ * substitute returns the process to link to instead of the page's server. It returns "" if that server answers, or if no
+ * other process is known.
+ * @param {string[]} preferred
+ */
+export function substitute(preferred = []) {
+  const known = isDown ? [...preferred, ...labels.keys()].filter(directPage) : [];
+  return known.find(id => !silent.includes(id)) ?? known[0] ?? "";
+}
+
 /** pageOfCluster returns the URL of the cluster's page, or "" outside a cluster. */
-export const pageOfCluster = () => program.clusterPage && ((isDown && directPage(linkedProcesses()[0])) || program.clusterPage);
+export const pageOfCluster = () => program.clusterPage && (directPage(substitute()) || program.clusterPage);
 
 /**
  * otherProcesses returns a link to each other process whose URL is known, with commas between the links.
@@ -78,6 +96,7 @@ export async function followLinks(addressOf) {
     } catch (error) {
       isDown = error instanceof NoAnswer;
     }
+    redrawIfOld();
     const others = otherProcesses(addressOf);
     $("others").hidden = !others.length;
     fill($("others"), [make("span", "", "Other processes: "), ...others]);

@@ -5,6 +5,7 @@ import { record, recordGap } from "./charts.js";
 import { noteChanges, noteOutage } from "./events.js";
 import { forget, judge, understand } from "./group.js";
 import { announce, introduce, keepAsking, whenOld } from "./knowledge.js";
+import { noteSilent } from "./links.js";
 import { showFindings, showMembers } from "./members.js";
 import { $, fill, number, prose, show, showLink } from "./parts.js";
 import { hosted, pageOf, showWaysOut, urlLabel } from "./places.js";
@@ -72,6 +73,7 @@ keepAsking(async () => {
   announce(verdict);
   $("group").hidden = false;
   $("delays").parentElement.hidden = !timesReads || view.members.some(m => m.id === view.self && m.witness);
+  noteSilent(view.members.filter(m => m.state === "down").map(m => m.id));
   showWaysOut(view.self);
   showNotes(view);
   showLoad(view.load, verdict.writes === "yes");

@@ -1,7 +1,7 @@
 // Says where the page of a group is, and where its neighbors are.
 
 import { program, search } from "./api.js";
-import { directPage, followLinks, pageAt, pageOfCluster, pageOfProcess } from "./links.js";
+import { directPage, followLinks, pageAt, pageOfCluster, pageOfProcess, substitute } from "./links.js";
 import { $, showLink } from "./parts.js";
 
 /** The ID of the group if it is one of a Host's groups, and otherwise null. */
@@ -27,9 +27,9 @@ export function pageOf({ id, description }) {
  */
 export function showWaysOut(self) {
   const clusterPage = pageOfCluster();
-  // A process that lacks the group sends the browser on to one that has it.
-  if (clusterPage) followLinks(id => directPage(id) + (query || "directory/"));
-  showLink($("all"), clusterPage || (hosted === null ? "" : "./"), "All groups");
+  // In a cluster, a process that lacks the group sends the browser on to one that has it.
+  if (clusterPage || hosted !== null) followLinks(id => directPage(id) + (query || "directory/"));
+  showLink($("all"), clusterPage || (hosted === null ? "" : directPage(substitute()) || "./"), "All groups");
   showLink($("to-process"), clusterPage && self && pageOfProcess(self), `Groups of ${self}`);
   showLink($("elsewhere"), clusterPage && query && !self ? clusterPage + query : "", "Look for this group on other processes");
 }

@@ -161,7 +161,7 @@ func TestPageOfADeletedGroup(t *testing.T) {
 func TestNoDeadEndsOnAHost(t *testing.T) {
 	page := startShards(t, launch.Build(t, aHost.dir), 3)[0].page()
 	ctx := visit(t, page+"?group=eve")
-	await(t, ctx, "a page", summary(`has no group "eve"`))
+	await(t, ctx, "a page with links", summary(`has no group "eve"`)+"&&"+texts("#others a", "n2|n3"))
 	follow(t, ctx, "All groups")
 	await(t, ctx, "the Host", summary(aHost.well))
 	do(t, ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "eve"))
@@ -236,6 +236,36 @@ func TestLinksOutliveThePagesServer(t *testing.T) {
 			inspect(t, ctx, "dead")
 			do(t, ctx, chromedp.Click(chromedp.CSS("#others a")))
 			await(t, ctx, "the page on n2", isAt(all[1])+"&&"+says("#title", c.title))
+		})
+	}
+}
+
+// TestWayOutAvoidsADeadProcess kills n2, and then pauses n1, which serves the page. That closes no connection.
+func TestWayOutAvoidsADeadProcess(t *testing.T) {
+	t.Setenv("SHARDS_PASSWORD", "secret")
+	for _, c := range []struct {
+		name string
+		deployment
+		path, transfer, links string
+	}{
+		{"Host", aHost, "", "transfer?to=n1&group=00-of-4", "#rows a, #events a"},
+		{"group of a Host", aHost, "?group=00-of-4", "transfer?to=n1&group=00-of-4", "#all"},
+		{"group of a cluster", aCluster, "~n1/directory/", "directory/transfer?to=n1", "#all"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			all := c.start(t, launch.Build(t, c.dir), 3)
+			ctx := withLogin(t, all)
+			do(t, ctx, chromedp.Navigate(all[0].page()+c.path))
+			await(t, ctx, "the status and direct links", summary("can write")+"&&"+texts("#others a", "n2|n3"))
+			all[1].Kill()
+			post(t, all[0].page()+c.transfer) // only a leader knows about the other members
+			await(t, ctx, "the dead process", summary("n2 is down"))
+
+			all[0].Freeze()
+			defer all[0].Thaw()
+
+			await(t, ctx, "links to n3", fmt.Sprintf(`[...document.querySelectorAll(%q)].map(a => a.host === %q).reduce((a, b) => a && b)`,
+				c.links, all[2].web))
 		})
 	}
 }
