@@ -114,7 +114,8 @@ raced_pattern="^TestLong($(IFS='|'; echo "${raced[*]}"))\$"
 # race ARGUMENT... is go test under the detector, which makes tests so slow that more of them at once would miss their deadlines.
 race() { gotest -race -parallel 4 -timeout 30m "$@"; }
 
-race_packages() { race "$@" $(go list ./... | grep -Ev "$unraced"); }
+# With their slow tests, node, cluster and service can take over half an hour each beside other steps.
+race_packages() { race -timeout 2h "$@" $(go list ./... | grep -Ev "$unraced"); }
 
 race_long_tests() {
     JRAFT_LONG=1 race -run "$raced_pattern" $(packages_matching "^func ${raced_pattern//[$^]/}\(" | grep -Ev "$unraced")
