@@ -30,12 +30,19 @@ const (
 	findsFile = "testdata/finds.txt"
 )
 
+// mutantsOfAllSuites returns the simulator's mutants, and those that other tests must find.
+func mutantsOfAllSuites() []mutant {
+	return slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
+		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants,
+		filterMutants, poolMutants, roomMutants, hashMutants, lullMutants, stepMutants, protectionMutants(),
+		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants,
+		reversalMutants, keyExpiryMutants, routineMutants, grpcMutants, adminMutants)
+}
+
 // TestMutants proves that the simulator, the exhaustive search and the histories can fail: each
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
-	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants, routineMutants, grpcMutants, adminMutants)
+	list := mutantsOfAllSuites()
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -86,6 +93,7 @@ func TestMutants(t *testing.T) {
 		})
 	}
 	t.Run("seeds", func(t *testing.T) { failSeeded(t, list, seedMutants, "../operate/discovery", "RecordOfRelease15") })
+	t.Run("reversal", func(t *testing.T) { failSeeded(t, list, reversalMutants, "../operate/policy", "Reversal") })
 	t.Run("turns", func(t *testing.T) { failSeeded(t, list, keyTurnMutants, "../routecalls", "ARetry") })
 	t.Run("late commands", func(t *testing.T) { failSeeded(t, list, lateRuleMutants, "../routecalls", "LateCommand") })
 	t.Run("late calls", func(t *testing.T) { failSeeded(t, list, lateCallMutants, "../../service", "LateCommand") })
@@ -105,6 +113,7 @@ func TestMutants(t *testing.T) {
 	t.Run("hash", func(t *testing.T) {
 		failSeeded(t, list, hashMutants, "../engine/snapshotter", "NothingOvertakesTheQueue")
 	})
+	t.Run("lull", func(t *testing.T) { failSeeded(t, list, lullMutants, "../engine/snapshotter", "Lull") })
 	t.Run("stored keys", func(t *testing.T) { failSeeded(t, list, storedKeyMutants, "../member/apply", "Key") })
 	t.Run("steps", func(t *testing.T) { failSeeded(t, list, stepMutants, "../../snapshot", "FailedSyncInSteps/new") })
 	t.Run("filter", func(t *testing.T) {

@@ -74,3 +74,14 @@ var seedMutants = []mutant{
 	{"a record of release 15 proves that a seed was a member", "internal/operate/discovery/seedless.go", [][2]string{
 		{" && c.SeedTerms == a.o.Terms", ""}}},
 }
+
+const reversalFile = "internal/operate/policy/reversal.go"
+
+// reversalMutants make the status page refuse a change that would last, or allow one that the autopilot would undo. The tests of
+// package policy must find them.
+var reversalMutants = []mutant{
+	{"reversal: a demoted voter never becomes stable", reversalFile, [][2]string{{"p.StableAfter = 0", ""}}},
+	{"reversal: any step undoes the change", reversalFile, [][2]string{
+		{"if !slices.ContainsFunc(after.Members, stillDiffers) {", "if _ = stillDiffers; true {"}}},
+	{"reversal: only the first step counts", reversalFile, [][2]string{{"for range 2 * len(after.Members) {", "for range 1 {"}}},
+}

@@ -96,6 +96,8 @@ var nodeTestMutants = []mutant{
 		{"|| waiting > maxAwaitingRoom {", "{"}}},
 	{"a call without a key does not wait for room", "internal/engine/calls/room.go", [][2]string{
 		{"if call.Deadline == 0 ||", "if true ||"}}},
+	{"a call waits for room until no commit can finish", "internal/engine/admission/call.go", [][2]string{
+		{"c.Deadline-latency-latency/4", "c.Deadline"}}},
 	{"the group's time ignores a log that is ahead", "internal/engine/replica/entry_time.go", [][2]string{
 		{"r.logClock.group.Applied(r.Now(), t)", ""}}},
 }

@@ -176,10 +176,7 @@ func build(t *testing.T, pkg string, files map[string]string) (program string) {
 // become stale.
 func TestMutantsFit(t *testing.T) {
 	named := map[string]bool{}
-	all := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, nameMutants, clientMutants, retryMutants, requestKeyMutants, keyTurnMutants, storedKeyMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
-		carelessMutants(), keepUpMutants, fullStartMutants, coreTestMutants, nodeTestMutants, seedMutants, keyExpiryMutants, routineMutants, grpcMutants, adminMutants)
-	for _, m := range all {
+	for _, m := range mutantsOfAllSuites() {
 		require.False(t, named[m.name], "two mutants are called %q", m.name)
 		named[m.name] = true
 		t.Run(m.name, func(t *testing.T) { m.patch(t) })

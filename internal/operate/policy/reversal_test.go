@@ -21,6 +21,7 @@ func TestReversal(t *testing.T) {
 		"the only voter of a zone":              {3, "A B C", "A,east B,west d,east c,north", "promote c"},
 		"a promoted learner of a low rank":      {3, "A B C", "A B C D,last", "demote D"},
 		"a swap that crowds a zone":             {3, "A B C", "A,east B,west D,west,last c,north", "promote c, demote D"},
+		"two swaps, which take two steps":       {3, "A B C", "A D,last E,last b c", "promote c, demote E"},
 		"five voters, where three are wanted":   {3, "A B C D E", "A B C d e", ""},
 		"a silent voter":                        {3, "A B C", "A B c,silent", ""},
 		"a voter with the label of a learner":   {3, "A B C", "A B c,reader", ""},
