@@ -250,7 +250,8 @@ func (p PeerStatus) String() string {
 // cheap enough for every request.
 //
 // The status may be a few milliseconds old. However, Applied, Commit and Last cover every result that this member has
-// returned to the caller. In a call from the state machine, Commit and Last cover the entry being applied.
+// returned to the caller, and Configuration is at least as new as the state machine's. In a call from the state machine,
+// Commit and Last cover the entry being applied.
 //
 // If many groups of a [Host] are unhealthy, details such as Peers may lag by up to ElectionTimeout/2. The role, leader,
 // members and commit index stay current.

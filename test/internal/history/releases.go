@@ -266,8 +266,12 @@ func (r *releasesRun) waitFor(what string, holds func() bool) bool {
 func (r *releasesRun) awaitAgreement() {
 	for _, m := range r.members {
 		r.waitFor(fmt.Sprint(m.ID, " has caught up"), func() bool {
+			if m.isFull() && !r.checkItems(m) {
+				return false
+			}
+			// As in /readyz, look at the vote last. An empty member learns that it has none only while it catches up.
 			s := m.node.Status()
-			return s.Leader.ID != "" && s.Configuration.Index > 1 && len(s.NoVote) == 0 && (!m.isFull() || r.checkItems(m))
+			return s.Leader.ID != "" && s.Configuration.Index > 1 && len(s.NoVote) == 0
 		})
 	}
 }
