@@ -101,7 +101,7 @@ func TestMutants(t *testing.T) {
 		failSeeded(t, list, firstKeyMutants, "../../client", "FirstKey")
 	})
 	t.Run("admin", func(t *testing.T) {
-		failSeeded(t, list, adminMutants, "../../admin", "ClientOutcomes|ClientLeavesAnother")
+		failSeeded(t, list, adminMutants, "../../admin", "ClientOutcomes|ClientLeavesAnother|WipedVoter")
 	})
 	t.Run("grpc", func(t *testing.T) {
 		failSeeded(t, list, grpcMutants, "../../service/grpcservice", "Members|Retries|History")
