@@ -269,7 +269,7 @@ func (r *releasesRun) awaitAgreement() {
 			if m.isFull() && !r.checkItems(m) {
 				return false
 			}
-			// As in /readyz, look at the vote last. An empty member learns that it has none only while it catches up.
+			// Check NoVote after the query, as /readyz does. An emptied member learns of its lost vote only while it catches up.
 			s := m.node.Status()
 			return s.Leader.ID != "" && s.Configuration.Index > 1 && len(s.NoVote) == 0
 		})
